@@ -133,7 +133,7 @@ export class Autopilot {
   /**
    * Switches to reloaded settings. Runs in progress keep the old settings, because each run has its own `Autopilot`.
    */
-  change({installation}: Autopilot): void {
+  reload({installation}: Autopilot): void {
     this.#installation = installation
     this.#parts.clear()
     this.#cluster = undefined
@@ -143,7 +143,7 @@ export class Autopilot {
    * Returns a new `Autopilot` with the same settings and nothing cached. Each run needs one, because the backup disk
    * may have been unmounted or the cluster upgraded since the previous run.
    */
-  anew(): Autopilot {
+  fresh(): Autopilot {
     return new Autopilot(this.installation)
   }
 }

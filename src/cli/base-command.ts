@@ -279,7 +279,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   /** Warns if the server's clock differs from this machine's, for commands that compare ages. */
-  protected async warnOfClocks(): Promise<void> {
+  protected async warnAboutClockSkew(): Promise<void> {
     const aheadMs = (await this.connection()).serverTime() - this.runtime.now()
     if (Math.abs(aheadMs) <= CLOCK_TOLERANCE_MS) return
     const apart = `${Math.round(Math.abs(aheadMs) / 60_000)} minutes ${aheadMs > 0 ? 'ahead of' : 'behind'}`
@@ -287,7 +287,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   /** Warns about missing privileges if a list is empty, because Proxmox VE omits what a login may not see. */
-  protected async warnIfBlind(rows: readonly unknown[]): Promise<void> {
+  protected async warnIfLackingPrivileges(rows: readonly unknown[]): Promise<void> {
     if (rows.length > 0) return
     const {Visibility} = await import('../services/access/visibility.js')
     const remark = await (await this.use(Visibility)).remark()

@@ -86,13 +86,13 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
 }
 
 /** Makes one change: shows a preview, asks for confirmation if data is lost, and reports the result. */
-export async function carryOut<P extends object, D extends TaskResult>(
+export async function runChange<P extends object, D extends TaskResult>(
   command: BaseCommand,
   plan: Plan<P, D>,
   flags: ChangeFlags,
   text: ChangeText<NoInfer<P>, NoInfer<D>>,
 ): Promise<D | NativeScript | Preview<P>> {
-  return (await carryOutAll(
+  return (await runChanges(
     command,
     plannedTogether([plan], () => '', false),
     flags,
@@ -101,7 +101,7 @@ export async function carryOut<P extends object, D extends TaskResult>(
 }
 
 /** Makes the same change to several targets, a few at a time. If one of them is refused, the others are still changed. */
-export async function carryOutAll<T, P extends object, D extends TaskResult>(
+export async function runChanges<T, P extends object, D extends TaskResult>(
   command: BaseCommand,
   change: ChangeTargets<T, P, D>,
   flags: ChangeFlags,
@@ -110,7 +110,7 @@ export async function carryOutAll<T, P extends object, D extends TaskResult>(
   return new Change(command, change, flags, text).carryOut()
 }
 
-/** Passes existing plans to `carryOutAll`. */
+/** Passes existing plans to `runChanges`. */
 export function plannedTogether<P extends object, D extends TaskResult>(
   plans: readonly Plan<P, D>[],
   nameOf: (preview: P) => string,

@@ -13,11 +13,11 @@ import {fail, failAsync, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
 import type {Secret} from '../domain/text/secret.js'
 import {openConnection, type Connection} from '../proxmox/connection.js'
-import {endpointMemoryFile} from '../proxmox/endpoint-memory-file.js'
+import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
 import type {Credentials, Trust} from '../proxmox/settings.js'
-import type {OnSlowAnswer} from '../proxmox/slow-answer.js'
+import type {OnSlowResponse} from '../proxmox/slow-answer.js'
 import {printableLines} from './output/text-width.js'
 import type {Prompt} from './terminal/prompt.js'
 import type {Runtime} from './process/runtime.js'
@@ -30,7 +30,7 @@ export interface Caller {
   readonly signal: AbortSignal
   /** Print all requests to stderr. */
   readonly debug: boolean
-  readonly onSlowAnswer?: OnSlowAnswer
+  readonly onSlowAnswer?: OnSlowResponse
   readonly aroundWrite?: AroundWrite | undefined
 }
 
@@ -71,7 +71,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
         {
           aroundWrite,
           clock: timingOf(runtime),
-          endpointMemory: endpointMemoryFile(
+          endpointMemory: endpointCacheFile(
             path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.json`),
             {isTrusted: (file) => guardFile(file, environment.uid).length === 0, unique: () => environment.unique()},
           ),

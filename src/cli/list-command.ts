@@ -36,7 +36,7 @@ export abstract class ListCommand<Row extends object, Flags = unknown, Args = un
   override async run(): Promise<Row[]> {
     const {args, flags} = await this.parse()
     const rows = await this.unwrap(this.fetch(flags as Flags, args as Args))
-    if (this.ofCluster) await this.warnIfBlind(rows)
+    if (this.ofCluster) await this.warnIfLackingPrivileges(rows)
     const {columns, nameKey, nameOf, noun} = this
     return this.present<Row[], Row>(rows, {
       columns,

@@ -37,7 +37,7 @@ export function policyOf(
 }
 
 /** Placement settings for new guests: the memory limit and the VMID ranges. */
-export function newcomerOf(
+export function newGuestPlacement(
   flags: PlacementFlags,
   {defaults, memoryCeiling, nodes}: Pick<ContextSettings, 'defaults' | 'memoryCeiling' | 'nodes'>,
 ): Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {

@@ -3,7 +3,7 @@ import {oneLine} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
 import {CommandError} from './command-error.js'
-import {READING} from './hooks/other-words.js'
+import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
 
 export interface CommandLine {
   /** The program and command name, e.g. `homelab proxmox vm create`. */
@@ -79,12 +79,12 @@ function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): str
     return 'the method is part of the command: homelab proxmox api get|post|put|delete PATH'
   if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector'))
     return `omit ${flag}; the list already includes all nodes`
-  if (/^(-t|--template)$/.test(flag) && READING.has(verb)) return JQ_HINT
+  if (/^(-t|--template)$/.test(flag) && READ_ONLY_COMMANDS.has(verb)) return JQ_HINT
   const isWatch = /^(-w|--watch|--follow)$/.test(flag) || (flag === '-f' && verb.endsWith('log'))
   if (!isWatch) return undefined
   if (command === 'homelab top') return `omit ${flag}; homelab top refreshes automatically`
   // Repeating a command that changes something would be harmful.
-  if (!READING.has(verb)) return undefined
+  if (!READ_ONLY_COMMANDS.has(verb)) return undefined
   const words = [...command.split(' '), ...argv.filter((word) => word.split('=')[0] !== flag)]
   const repeated = shellLine(words)
   // watch passes its arguments to a shell, so quoted words need a second level of quotes.

@@ -124,7 +124,7 @@ export function checkWritable(environment: AppEnvironment): Result<void, Failure
 }
 
 /** Adds defaults for new guests on one node to a context. Fails like `editConfiguration`. */
-export function keepNodeDefaults(
+export function saveNodeDefaults(
   environment: AppEnvironment,
   {file, name}: {readonly file: string; readonly name: string},
   node: string,

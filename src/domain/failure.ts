@@ -81,7 +81,7 @@ const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
 ])
 
 /** True if it is unknown whether the request was carried out, because only the reply is missing. */
-export function leavesOpen({kind}: Failure): boolean {
+export function isOutcomeUnknown({kind}: Failure): boolean {
   return UNKNOWN_OUTCOME_KINDS.has(kind)
 }
 

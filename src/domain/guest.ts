@@ -115,15 +115,15 @@ export function vmidIn(word: string): number | undefined {
 }
 
 /** The guests that match an argument: the one with this VMID, and all with this name. */
-export function guestsCalled<G extends Pick<Guest, 'name' | 'vmid'>>(guests: readonly G[], word: string): G[] {
+export function findGuestsByName<G extends Pick<Guest, 'name' | 'vmid'>>(guests: readonly G[], word: string): G[] {
   const id = vmidIn(word)
   return guests.filter(({name, vmid}) => vmid === id || name === word)
 }
 
 /** The shortest argument that identifies only this guest: its name, or its VMID if the name is missing, numeric or not unique. */
-export function wordFor(guest: Guest, guests: readonly Guest[]): string {
+export function guestArgumentFor(guest: Guest, guests: readonly Guest[]): string {
   const {name, vmid} = guest
-  const leadsBack = (word: string): boolean => guestsCalled(guests, word).length === 1
+  const leadsBack = (word: string): boolean => findGuestsByName(guests, word).length === 1
   if (name !== undefined && !/^\d+$/.test(name) && leadsBack(name)) return name
   return leadsBack(String(vmid)) ? String(vmid) : `vmid=${vmid}`
 }

@@ -2,9 +2,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
-import type {EndpointKnowledge, EndpointMemory, LearnedNode} from './endpoint-memory.js'
+import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 
-export interface EndpointMemoryOptions {
+export interface EndpointCacheOptions {
   /** Returns a unique string for the name of the temporary file. */
   unique(): string
   /** Returns false for a file that another user could have written: the file decides where credentials are sent. */
@@ -12,11 +12,11 @@ export interface EndpointMemoryOptions {
 }
 
 /** Caches the learned endpoints in a private JSON file. Read and write errors are ignored. */
-export function endpointMemoryFile(file: string, {isTrusted, unique}: EndpointMemoryOptions): EndpointMemory {
+export function endpointCacheFile(file: string, {isTrusted, unique}: EndpointCacheOptions): EndpointCache {
   return {
     load() {
       try {
-        return isTrusted(file) ? parseKnowledge(JSON.parse(fs.readFileSync(file, 'utf8'))) : undefined
+        return isTrusted(file) ? parseLearnedEndpoints(JSON.parse(fs.readFileSync(file, 'utf8'))) : undefined
       } catch {
         return undefined
       }
@@ -43,7 +43,7 @@ function remove(file: string): void {
 }
 
 /** Ignores invalid entries: the file may have been edited. */
-export function parseKnowledge(value: unknown): EndpointKnowledge | undefined {
+export function parseLearnedEndpoints(value: unknown): LearnedEndpoints | undefined {
   if (!isRecord(value)) return undefined
   const anchor = asFingerprint(value.anchor)
   const nodes: Record<string, LearnedNode> = {}

@@ -1,5 +1,5 @@
 /** Addresses and fingerprints that were learned from the cluster; not secret. */
-export interface EndpointKnowledge {
+export interface LearnedEndpoints {
   /**
    * The configured fingerprint that these entries were verified with. The cache is discarded if the configured
    * fingerprint changes.
@@ -25,7 +25,7 @@ export interface LearnedNode {
  * Caches the learned endpoints between runs. Its methods never throw, because commands also work without the cache,
  * just a few seconds slower.
  */
-export interface EndpointMemory {
-  load(): EndpointKnowledge | undefined
-  save(knowledge: EndpointKnowledge): void
+export interface EndpointCache {
+  load(): LearnedEndpoints | undefined
+  save(knowledge: LearnedEndpoints): void
 }

@@ -1,6 +1,6 @@
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
 import type {Clock} from '../domain/time/clock.js'
-import type {EndpointKnowledge, EndpointMemory, LearnedNode} from './endpoint-memory.js'
+import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 import type {ConnectionSettings} from './settings.js'
 import {addressOf, type EndpointTrust} from './tls.js'
 
@@ -24,7 +24,7 @@ export interface EndpointInfo {
  */
 export class EndpointList {
   readonly #settings: ConnectionSettings
-  readonly #memory: EndpointMemory | undefined
+  readonly #memory: EndpointCache | undefined
   readonly #configured: readonly {url: string; pin?: string}[]
   #nodes: Record<string, LearnedNode> = {}
   #pins: Record<string, string> = {}
@@ -35,7 +35,7 @@ export class EndpointList {
   constructor(
     settings: ConnectionSettings,
     private readonly clock: Pick<Clock, 'now'>,
-    memory?: EndpointMemory,
+    memory?: EndpointCache,
   ) {
     this.#settings = settings
     this.#memory = memory
@@ -217,7 +217,7 @@ export class EndpointList {
   }
 
   /** The addresses and fingerprints that were learned from the cluster. */
-  knowledge(): EndpointKnowledge {
+  knowledge(): LearnedEndpoints {
     const anchor = this.#anchor
     return {...(anchor !== undefined && {anchor}), nodes: this.#nodes, pins: this.#pins, failed: this.#failed}
   }

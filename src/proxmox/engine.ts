@@ -2,7 +2,7 @@ import {isSecretParameter, redact, REDACTED} from '../domain/text/redact.js'
 import type {Clock} from '../domain/time/clock.js'
 import {NoAuthenticator, TokenAuthenticator, type Authenticator} from './auth.js'
 import {encodeForm, encodePath, type Params} from './encode.js'
-import type {EndpointMemory} from './endpoint-memory.js'
+import type {EndpointCache} from './endpoint-memory.js'
 import {EndpointList} from './endpoints.js'
 import {ExchangeError, HttpEndpoint, type ExchangeProblem, type HttpReply, type HttpRequest} from './http.js'
 import {readReply, type Reply} from './reply.js'
@@ -10,7 +10,7 @@ import {RequestError, type Attempt, type Method, type NotConnectedReason, type P
 import {locksFirst, retryPause} from './retry.js'
 import type {AskSecondFactor} from './second-factor.js'
 import type {ConnectionSettings, Session} from './settings.js'
-import {tellingIfSlow, type OnSlowAnswer} from './slow-answer.js'
+import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
 import type {Channel} from './web-socket.js'
 
@@ -20,8 +20,8 @@ export interface EngineDeps {
   readonly random: () => number
   /** Receives one log line per request, without secrets. */
   readonly onDebug?: ((line: string) => void) | undefined
-  readonly endpointMemory?: EndpointMemory | undefined
-  readonly onSlowAnswer?: OnSlowAnswer | undefined
+  readonly endpointMemory?: EndpointCache | undefined
+  readonly onSlowAnswer?: OnSlowResponse | undefined
   /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined
   readonly otp?: AskSecondFactor | undefined
@@ -250,7 +250,7 @@ export class Engine {
   #send(call: Call, headers: Readonly<Record<string, string>>): Promise<Reply> {
     const {clock, onSlowAnswer} = this.#deps
     const send = () => this.#repeated(call, () => this.#once(call, headers))
-    return onSlowAnswer === undefined ? send() : tellingIfSlow(call.method, send, clock, onSlowAnswer)
+    return onSlowAnswer === undefined ? send() : reportIfSlow(call.method, send, clock, onSlowAnswer)
   }
 
   /** @throws RequestError */

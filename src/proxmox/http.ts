@@ -2,7 +2,7 @@ import https from 'node:https'
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 
-import {afterWaiting} from '../domain/time/time-limit.js'
+import {startTimeout} from '../domain/time/time-limit.js'
 import type {Problem} from './request-error.js'
 import {addressOf, DialError, dial, fingerprintOf, isSimulator, type EndpointTrust} from './tls.js'
 
@@ -200,7 +200,7 @@ export class HttpEndpoint {
               }),
         },
       })
-      const cancel = afterWaiting(this.#limits.timeoutMs + this.#limits.connectTimeoutMs, onTimeout)
+      const cancel = startTimeout(this.#limits.timeoutMs + this.#limits.connectTimeoutMs, onTimeout)
       call.on('socket', (assigned) => {
         socket = assigned as TLSSocket
         writtenBefore = socket.bytesWritten

@@ -96,7 +96,7 @@ export class RequestError extends Error {
       case 'aborted':
         return !this.problem.sent
       case 'proxy':
-        return isTurnedAway(this.problem)
+        return isRejectedByProxy(this.problem)
       case 'status':
         // 501 means that the method does not exist, and 595 that the node did not get the request. A 500 can follow a
         // partial change.
@@ -112,7 +112,7 @@ export class RequestError extends Error {
  * True if a reverse proxy rejected the request because it was too large or too frequent. After 502, 503 and 504 the server may
  * have received the request.
  */
-export function isTurnedAway({status}: Extract<Problem, {kind: 'proxy'}>): boolean {
+export function isRejectedByProxy({status}: Extract<Problem, {kind: 'proxy'}>): boolean {
   return status === 413 || status === 429
 }
 

@@ -1,4 +1,4 @@
-import {isTurnedAway, LOCK_TIMEOUT, TASK_NOT_STARTED, type Method, type Problem} from './request-error.js'
+import {isRejectedByProxy, LOCK_TIMEOUT, TASK_NOT_STARTED, type Method, type Problem} from './request-error.js'
 
 const ATTEMPTS = 3
 /** Maximum number of attempts if a task's worker process does not start. On a busy node, one in ten starts fails. */
@@ -49,7 +49,7 @@ export function retryPause(
   const pause = FIRST_PAUSE_MS * 2 ** (attempt - 1) * (0.5 + random / 2)
   if (problem.kind === 'proxy') {
     const {retryAfterSeconds = 0, status} = problem
-    const safe = repeatable || (resendable && isTurnedAway(problem))
+    const safe = repeatable || (resendable && isRejectedByProxy(problem))
     const passing = status !== 413 && tookMs < QUICK_MS && retryAfterSeconds <= MAX_RETRY_AFTER_SECONDS
     return safe && passing && attempt < RESTART_ATTEMPTS ? Math.max(pause, retryAfterSeconds * 1000) : undefined
   }

@@ -1,5 +1,5 @@
 import type {Secret} from '../domain/text/secret.js'
-import type {EndpointKnowledge} from './endpoint-memory.js'
+import type {LearnedEndpoints} from './endpoint-memory.js'
 
 /** How to verify the server: by the SHA-256 fingerprint of its certificate, by the CA that signed it (PEM text), or by the CAs of the system. */
 export type Trust = PinnedTrust | {readonly kind: 'ca'; readonly pem: string} | {readonly kind: 'system'}
@@ -49,7 +49,7 @@ export interface ConnectionSettings {
 
 /** The state of a connection as JSON values, for another process. Contains a secret in plain text: send it only through a pipe. */
 export interface Session extends Pick<ConnectionSettings, 'endpoints' | 'trust'> {
-  readonly learned: EndpointKnowledge
+  readonly learned: LearnedEndpoints
   /** `name` is the token ID or the user name; `secret` is the token secret or a ticket. */
   readonly login?: {readonly kind: Credentials['kind']; readonly name: string; readonly secret: string}
 }

@@ -3,7 +3,7 @@ import tls from 'node:tls'
 import {dictionary} from '../domain/dictionary.js'
 import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
-import {afterWaiting} from '../domain/time/time-limit.js'
+import {startTimeout} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
 
 /**
@@ -97,10 +97,10 @@ export function dial(
   const onClose = (): void => settle(new DialError({kind: 'not-connected', reason: 'closed'}))
   const onSecure = (): void => settle(checkPin(socket, trust))
   const onTimeout = (): void => settle(new DialError({kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'}))
-  let cancel = afterWaiting(timeoutMs, onTimeout)
+  let cancel = startTimeout(timeoutMs, onTimeout)
   socket.once('connect', () => {
     cancel()
-    if (!settled) cancel = afterWaiting(timeoutMs * BUSY_FACTOR, onTimeout)
+    if (!settled) cancel = startTimeout(timeoutMs * BUSY_FACTOR, onTimeout)
   })
   socket.setNoDelay(true)
   socket.on('error', onError)

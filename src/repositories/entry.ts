@@ -83,7 +83,7 @@ export class EntryRepository {
    * Sends a request from `requestFor`.
    * @returns the `data` of the response
    */
-  carryOut(what: string, request: EntryRequest): ResultAsync<unknown, Failure> {
+  sendRequest(what: string, request: EntryRequest): ResultAsync<unknown, Failure> {
     return this.send(what, request)
   }
 
@@ -137,7 +137,7 @@ export class EntryRepository {
   /**
    * Returns the parameters that unset fields: `delete`, or empty values if the API method has no `delete` parameter.
    */
-  async emptied({method, path}: EntryRequest, names: readonly string[], release: string): Promise<Parameters> {
+  async unsetParameters({method, path}: EntryRequest, names: readonly string[], release: string): Promise<Parameters> {
     if (names.length === 0) return {}
     const type = await parameterType({release, method, path}, 'delete')
     if (type === false) return Object.fromEntries(names.map((name) => [name, '']))

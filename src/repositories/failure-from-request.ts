@@ -1,8 +1,8 @@
 import {failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellWord} from '../domain/text/shell-words.js'
-import {describe, isTurnedAway, RequestError, type Problem} from '../proxmox/request-error.js'
-import {isAboutState, meaningOf, type Meaning} from './failure-rules.js'
+import {describe, isRejectedByProxy, RequestError, type Problem} from '../proxmox/request-error.js'
+import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
 
 /** The attempted action, as the end of a sentence that starts with "Cannot": `start VM 101`. */
 export interface RequestContext {
@@ -73,7 +73,8 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'source':
       return failure('unexpected', `${cannot}: ${describe(problem)}. Nothing was stored`, {details: {reason: 'source'}})
     case 'proxy':
-      if (write && !isTurnedAway(problem)) return unknownOutcome(error, what, describe(problem), proxyDetails(problem))
+      if (write && !isRejectedByProxy(problem))
+        return unknownOutcome(error, what, describe(problem), proxyDetails(problem))
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
         hint: proxyHint(problem),
         details: {...proxyDetails(problem), endpoint: error.endpoint},
@@ -124,11 +125,11 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
 /** The failure for an error message of the guest agent. */
 export function failureFromAgent(text: string, {what}: RequestContext): Failure {
   const message = `Cannot ${what}: ${oneLine(text)}`
-  return withMeaning(meaningOf(text) ?? {kind: 'unexpected', details: {reason: 'agent-refused'}}, message, {})
+  return withMeaning(classifyError(text) ?? {kind: 'unexpected', details: {reason: 'agent-refused'}}, message, {})
 }
 
 /** Interprets the exit status of a failed task. */
-export function meaningOfTaskExit(exitStatus: string): Meaning {
+export function classifyTaskExit(exitStatus: string): ErrorClassification {
   const text = exitStatus.trim()
   if (/^(?:received interrupt|interrupted by signal)$/.test(text)) {
     return {kind: 'task-failed', details: {reason: 'task-stopped'}, hint: 'Someone stopped the task'}
@@ -146,7 +147,7 @@ export function meaningOfTaskExit(exitStatus: string): Meaning {
     return {kind: 'task-failed', details: {reason: 'see-log'}, hint: 'The task log shows the reason'}
   }
 
-  const meaning = meaningOf(text)
+  const meaning = classifyError(text)
   if (!meaning) return {kind: 'task-failed', details: {reason: 'task-failed'}}
   // Keep the kind only if it has an exit code that helps scripts; otherwise the task has just failed.
   return TASK_KINDS.has(meaning.kind) ? meaning : {...meaning, kind: 'task-failed'}
@@ -175,7 +176,7 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
 
   // A parameter error can report a problem other than a bad value, such as a lock. Its text shows which.
   const fields = Object.entries(errors ?? {})
-  const special = fields.map(([, fieldText]) => meaningOf(fieldText)).find((meaning) => meaning !== undefined)
+  const special = fields.map(([, fieldText]) => classifyError(fieldText)).find((meaning) => meaning !== undefined)
   const errorText =
     fields.length > 0 ? fields.map(([name, fieldText]) => `${name}: ${oneLine(fieldText)}`).join('; ') : oneLine(text)
   if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
@@ -184,7 +185,7 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
     return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + errorText, details)
   }
 
-  const meaning = meaningOf(text)
+  const meaning = classifyError(text)
   if (meaning && (status !== 501 || meaning.kind === 'not-supported'))
     return withMeaning(meaning, cannot + errorText, details)
   if (status === 400) {
@@ -343,7 +344,11 @@ function proxyHint({retryAfterSeconds, status}: ProxyProblem): string {
   return `The proxy works, but Proxmox VE behind it does not answer. Try again in a moment, or ${direct}`
 }
 
-function withMeaning(meaning: Meaning, message: string, details: Readonly<Record<string, unknown>>): Failure {
+function withMeaning(
+  meaning: ErrorClassification,
+  message: string,
+  details: Readonly<Record<string, unknown>>,
+): Failure {
   return failure(meaning.kind, message, {
     ...(meaning.hint !== undefined && {hint: meaning.hint}),
     details: {...details, ...meaning.details},

@@ -3,7 +3,7 @@ import {shellWord} from '../domain/text/shell-words.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
 
 /** The meaning of an error message of Proxmox VE. */
-export interface Meaning {
+export interface ErrorClassification {
   readonly kind: FailureKind
   /** `reason` identifies the error for programs; further values are taken from the message. */
   readonly details: {readonly reason: string} & Readonly<Record<string, unknown>>
@@ -546,7 +546,7 @@ export function isAboutState(text: string): boolean {
 const MAX_TEXT = 10_000
 
 /** Interprets a message of Proxmox VE; undefined if no rule matches. */
-export function meaningOf(whole: string): Meaning | undefined {
+export function classifyError(whole: string): ErrorClassification | undefined {
   const text = whole.slice(0, MAX_TEXT)
   for (const rule of RULES) {
     const match = rule.pattern.exec(text)

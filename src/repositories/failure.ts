@@ -16,12 +16,12 @@ export function isNotStarted(failed: Failure): boolean {
 }
 
 /** True if the worker process that handled the request died. This happens in Proxmox VE 8 with error messages that are not ASCII. */
-export function isBrokenOff(failed: Failure): boolean {
+export function isResponseAborted(failed: Failure): boolean {
   return failed.details?.reason === 'answer-broken-off'
 }
 
 /** The guest was deleted or moved to another node. */
-export function isGuestNotThere(failed: Failure): boolean {
+export function isGuestNotOnNode(failed: Failure): boolean {
   return failed.details?.reason === 'guest-not-there'
 }
 

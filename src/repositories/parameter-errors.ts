@@ -41,7 +41,7 @@ export async function parameterType(method: ApiMethod, name: string): Promise<st
 async function describedMethod({method, path, release}: ApiMethod) {
   // Load the API schemas lazily, because they are several megabytes and only needed for changes.
   const {loadSchema, PVE_VERSIONS} = await import('../schema/schema.js')
-  const version = describing(release, PVE_VERSIONS)
+  const version = schemaVersionFor(release, PVE_VERSIONS)
   return version === undefined
     ? undefined
     : loadSchema(version).match(method.toUpperCase(), path.replaceAll('%2F', '/'))
@@ -50,7 +50,7 @@ async function describedMethod({method, path, release}: ApiMethod) {
 /**
  * Picks the API schema for a release: its own, or the next newer one of the same major version, which is a superset.
  */
-export function describing(release: string, versions: readonly PveVersion[]): PveVersion | undefined {
+export function schemaVersionFor(release: string, versions: readonly PveVersion[]): PveVersion | undefined {
   const [major, minor = 0] = release.split('.').map(Number)
   return versions.find((version) => {
     const [series, last = 0] = version.split('.').map(Number)

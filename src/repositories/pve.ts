@@ -11,7 +11,7 @@ export interface Timing extends Clock {
 }
 
 /** Access to networks outside the cluster. Passed in, because services do no I/O themselves. */
-export interface Outside {
+export interface ExternalNetwork {
   /** Use only through `ProbeService`, which keeps probes of simulated guests off the real network. */
   readonly probe: NetworkProbe
   /** True if SSH and probes are real even for a simulator. */
@@ -29,7 +29,7 @@ export class Pve {
   constructor(
     readonly connection: Connection,
     readonly clock: Timing,
-    readonly outside: Outside,
+    readonly outside: ExternalNetwork,
   ) {}
 
   /**

@@ -40,7 +40,7 @@ export type Fields = z.infer<typeof record>
  * Sends one request and parses its response.
  * @param what action for the failure's message: `start VM 101`
  */
-export function ask<S extends z.ZodMiniType>(
+export function requestAndParse<S extends z.ZodMiniType>(
   what: string,
   send: () => Promise<unknown>,
   schema: S,

@@ -1,11 +1,11 @@
 import {AddressRepository, AgentRepository} from '../../src/repositories/guest/agent.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
-import type {AgentCommand, AgentQuestion} from '../../src/domain/shell/agent-answers.js'
+import type {AgentCommand, AgentQuery} from '../../src/domain/shell/agent-answers.js'
 
 const vm = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1'} as const
 const container = {...vm, type: 'lxc'} as const
-const questions: AgentQuestion[] = [
+const questions: AgentQuery[] = [
   'get-fsinfo',
   'get-host-name',
   'get-osinfo',
@@ -23,8 +23,8 @@ describe('what is asked of the inside of guests', () => {
     requestsOf((connection) => {
       const agent = new AgentRepository(connection)
       return [
-        ...questions.map((question) => agent.ask(vm, question)),
-        ...orders.map((order) => agent.order(vm, order)),
+        ...questions.map((question) => agent.query(vm, question)),
+        ...orders.map((order) => agent.sendCommand(vm, order)),
         agent.state(vm, 4711),
         agent.readFile(vm, '/etc/hosts'),
         agent.writeFile(vm, '/etc/motd', content),

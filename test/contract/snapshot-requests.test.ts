@@ -13,7 +13,7 @@ describe('requests about snapshots', () => {
         ...[vm, container].flatMap((guest) => [
           snapshots.list(guest),
           snapshots.config(guest, 'before'),
-          snapshots.possible(guest),
+          snapshots.hasFeature(guest),
           snapshots.create(guest, {name: 'before', description: 'first line\nhomelab:auto'}),
           snapshots.rollback(guest, 'before', false),
           snapshots.rollback(guest, 'before', true),

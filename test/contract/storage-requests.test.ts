@@ -27,7 +27,7 @@ describe('requests about storages', () =>
         storages.remove('nas'),
         nodes.list('pve1', {storage: 'nas'}),
         disks.list('pve1'),
-        disks.condition('pve1', '/dev/nvme0n1'),
+        disks.smartData('pve1', '/dev/nvme0n1'),
         disks.pools('pve1'),
         nodes.volumes('pve1', 'nas', {content: 'backup', vmid: 100}),
       ]

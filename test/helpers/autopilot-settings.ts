@@ -1,4 +1,4 @@
-import type {Reading} from '../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../src/autopilot/file/reading.js'
 import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
 import type {AutopilotSettings} from '../../src/autopilot/settings/settings.js'
 
@@ -7,4 +7,4 @@ export const DEFAULTS: AutopilotSettings = autopilotSettings({}, [], {
   file: 'autopilot.yaml',
   timeZone: 'UTC',
   env: {},
-} as Reading)
+} as ConfigContext)

@@ -280,7 +280,7 @@ export class DrainLab {
       .with(TaskRepository, taskList)
       .with(ReleaseGate, {release: () => okAsync('9.2')})
       .with(PlacementFactsService, {
-        look: () => mortal.look(() => okAsync(this.facts())),
+        read: () => mortal.look(() => okAsync(this.facts())),
         complete: () => okAsync(this.facts()),
       })
     const settings: DrainSettings = {

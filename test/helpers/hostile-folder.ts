@@ -104,7 +104,7 @@ class WatchedPrograms extends Programs {
     return super.start(program)
   }
 
-  override lasting(): Programs {
+  override uninterruptible(): Programs {
     return this
   }
 }

@@ -116,7 +116,7 @@ export class LiarHome {
 
   /** As a new process sees it. */
   private get autopilot(): Autopilot {
-    return this.#autopilot!.anew()
+    return this.#autopilot!.fresh()
   }
 
   /** Remembers what there is to back up today. */

@@ -52,7 +52,9 @@ function unlessExisting(pve: Pve, type: GuestType, name: string, create: () => E
   const expected = {name, start: false, waitFor: []}
   return guests
     .plan(type, expected, OPTIONS)
-    .andThen((found) => (found === undefined ? guests.or(create(), type, expected, OPTIONS) : found.apply(OPTIONS)))
+    .andThen((found) =>
+      found === undefined ? guests.orExisting(create(), type, expected, OPTIONS) : found.apply(OPTIONS),
+    )
 }
 
 const only = (plans: readonly Plan<object, object>[]): ResultAsync<Plan<object, object>, Failure> => okAsync(plans[0]!)

@@ -7,7 +7,7 @@ import {chooseBackup, openBackup} from '../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../src/autopilot/jobs/restore.js'
 import {refreshTargets} from '../../src/autopilot/jobs/scrub.js'
 import {Daemon} from '../../src/autopilot/daemon/daemon.js'
-import {ageTogether} from '../../src/autopilot/updates/age.js'
+import {applyMinAgeToAll} from '../../src/autopilot/updates/age.js'
 import {UpdateRuns} from '../../src/autopilot/update-runs/updates.js'
 import {Updaters} from '../../src/autopilot/services/updaters.js'
 import type {AutopilotSettings, ServiceSettings} from '../../src/autopilot/settings/settings.js'
@@ -194,7 +194,7 @@ class World {
     const service = this.services.get(name)!
     return {
       available: async () => ok(service.version % 2 === 1 ? [{name: 'software'}] : []),
-      applyAge: async (found, rule) => ok(ageTogether(found, rule)),
+      applyAge: async (found, rule) => ok(applyMinAgeToAll(found, rule)),
       apply: async () => {
         if (service.version % 2 === 1) {
           service.isOn = false
@@ -206,10 +206,10 @@ class World {
         return ok({warnings: []})
       },
       probe: async () => (service.isOn ? ok(undefined) : err(failure('check-failed', 'it is off'))),
-      keep: async () => ok(undefined),
+      createRollbackPoint: async () => ok(undefined),
       rollBack: async () => ok(undefined),
-      waysBack: async () => ok([]),
-      forget: async () => ok(undefined),
+      rollbackPoints: async () => ok([]),
+      deleteRollbackPoint: async () => ok(undefined),
     }
   }
 }

@@ -50,7 +50,7 @@ export class StubAutopilot extends Autopilot {
     return (this.#replaced.get(type) as T | undefined) ?? super.part(type)
   }
 
-  override anew(): Autopilot {
+  override fresh(): Autopilot {
     return this
   }
 }

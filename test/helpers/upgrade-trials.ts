@@ -120,7 +120,7 @@ class UpgradeLab {
       if (!this.isQuorate(name)) this.wrongs.push(`${what} ${name} takes the quorum away`)
     }
     return {
-      look: async (name): Promise<NodeView> =>
+      inspect: async (name): Promise<NodeView> =>
         mortal.look(() => {
           const node = on(name)
           const members = [...this.nodes].map(([one, {offUntil}]) => ({node: one, online: offUntil === undefined}))

@@ -7,7 +7,7 @@ import {okAsync} from 'neverthrow'
 import {keyLine, parsePublicKey} from '../../src/autopilot/cli/deploy/gate/key-line.js'
 import {gateRules} from '../../src/autopilot/cli/deploy/gate/policy.js'
 import {gateProgram} from '../../src/autopilot/cli/deploy/gate/program.js'
-import {acceptOn, forgetOn, reachedHost, type Acceptance} from '../../src/autopilot/cli/deploy/ssh.js'
+import {authorizeKeyOn, revokeKeyOn, reachedHost, type Acceptance} from '../../src/autopilot/cli/deploy/ssh.js'
 import {asRoot} from '../../src/autopilot/programs/guest-programs.js'
 import {GATE_REFUSAL, Programs} from '../../src/autopilot/programs/program.js'
 import type {Ssh, SshRun} from '../../src/cli/shell/ssh.js'
@@ -72,7 +72,7 @@ describe('the forced command of a deployed SSH key', () => {
     } as unknown as Ssh
     const host = reachedHost({destination: login})
     const accept = async (acceptance: Acceptance) =>
-      (await acceptOn(host, NAMES, acceptance, admin, true))._unsafeUnwrap()
+      (await authorizeKeyOn(host, NAMES, acceptance, admin, true))._unsafeUnwrap()
     const keys = (): string => fs.readFileSync(at('.ssh/authorized_keys'), 'utf8')
     const client = (name: string, args: readonly string[], input = '') =>
       spawnSync(at(`client/${name}`), args, {encoding: 'utf8', input})
@@ -134,7 +134,7 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       expect(refused.kind).to.equal('permission')
       expect(refused.message).to.contain('homelab autopilot deploy')
 
-      expect((await forgetOn(host, NAMES, admin, true)).isOk()).to.equal(true)
+      expect((await revokeKeyOn(host, NAMES, admin, true)).isOk()).to.equal(true)
       expect(keys()).to.equal(OTHERS)
       expect(fs.readdirSync(at('.ssh'))).to.deep.equal(['authorized_keys'])
     })

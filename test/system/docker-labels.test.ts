@@ -4,7 +4,7 @@ import type {Result} from 'neverthrow'
 import path from 'node:path'
 import {probe} from '../../src/autopilot/checks/probe.js'
 import {hostedLines, servicesOnHosts} from '../../src/autopilot/file/draft.js'
-import type {Reading} from '../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../src/autopilot/file/reading.js'
 import type {RawService} from '../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
 import {readProject} from '../../src/autopilot/programs/docker/compose.js'
@@ -90,7 +90,7 @@ describeAsRoot('Docker applications as they were started', () => {
 
   function configured(settings: object) {
     const raw = {name: 'app', type: 'docker', ...settings} as RawService
-    const reading = {file: '', timeZone: 'UTC', env: {}} as unknown as Reading
+    const reading = {file: '', timeZone: 'UTC', env: {}} as unknown as ConfigContext
     const {monitoring, services} = autopilotSettings({monitoring: {timeout: '5m'}, services: [raw]}, [], reading)
     const own = services[0]!
     return {

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import type {Result} from 'neverthrow'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
-import type {Reading} from '../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../src/autopilot/file/reading.js'
 import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
 import type {RawService} from '../../src/autopilot/file/schema.js'
 import type {Failure} from '../../src/domain/failure.js'
@@ -73,7 +73,7 @@ describeAsRoot('Compose projects', () => {
 
   /** A service as the autopilot file describes it. */
   function configured(raw: Pick<RawService, 'name'> & Readonly<Record<string, unknown>>) {
-    const reading = {file: '', timeZone: 'UTC', env: {}} as unknown as Reading
+    const reading = {file: '', timeZone: 'UTC', env: {}} as unknown as ConfigContext
     const {monitoring, services} = autopilotSettings(
       {monitoring: {timeout: '5m'}, services: [{...raw, type: 'docker'}]},
       [],
@@ -174,7 +174,7 @@ describeAsRoot('Compose projects', () => {
         {name: docker.image('app'), installed: '1', available: '2'},
       ])
       expect(docker.version('app')).to.equal('1')
-      const first = valueOf(await updates.keep(RUN))!
+      const first = valueOf(await updates.createRollbackPoint(RUN))!
       const done = [{name: docker.image('app'), installed: '1', available: '2'}]
       expect(valueOf(await updates.apply(RUN)).updates).to.deep.equal(done)
       // As after an interruption.
@@ -183,17 +183,17 @@ describeAsRoot('Compose projects', () => {
       expect(valueOf(await updates.available())).to.deep.equal([])
       docker.publish('app', release('3', 'exit 3'))
       expect(valueOf(await updates.available())).to.have.length(1)
-      const second = valueOf(await updates.keep(RUN.replace('0330', '0430')))!
+      const second = valueOf(await updates.createRollbackPoint(RUN.replace('0330', '0430')))!
       valueOf(await updates.apply(RUN))
       expect(await problemOf(updates)).to.equal('app exited with code 3')
       valueOf(await updates.rollBack(second))
       valueOf(await updates.probe())
       expect(await starts(folder, 4)).to.deep.equal(['1', '2', '3', '2'])
-      expect(valueOf(await updates.waysBack())).to.deep.equal([second, first])
+      expect(valueOf(await updates.rollbackPoints())).to.deep.equal([second, first])
       const images = (): number => new Set(docker.run('docker', 'image', 'ls', '--all', '--quiet').split('\n')).size
       const before = images()
-      valueOf(await updates.forget(first))
-      expect(valueOf(await updates.waysBack())).to.deep.equal([second])
+      valueOf(await updates.deleteRollbackPoint(first))
+      expect(valueOf(await updates.rollbackPoints())).to.deep.equal([second])
       expect(images()).to.equal(before - 1)
     })
 
@@ -267,12 +267,12 @@ describeAsRoot('Compose projects', () => {
       docker.publish('web', release('web-2'))
       docker.publish('worker', {...release('worker-2'), health: 'false'})
       const updates = updater(folder)
-      const kept = valueOf(await updates.keep(RUN))!
+      const kept = valueOf(await updates.createRollbackPoint(RUN))!
       valueOf(await updates.apply(RUN))
       expect(await problemOf(updates)).to.equal('worker is unhealthy')
       expect(await problems()).to.deep.equal(['worker is unhealthy', 'worker is running unhealthy'])
       const afterCrash = updater(folder)
-      expect(valueOf(await afterCrash.keep(RUN))).to.deep.equal(kept)
+      expect(valueOf(await afterCrash.createRollbackPoint(RUN))).to.deep.equal(kept)
       valueOf(await afterCrash.rollBack(kept))
       valueOf(await afterCrash.probe())
       expect((await starts(folder, 6)).slice(-2)).to.have.members(['web-1', 'worker-1'])

@@ -9,7 +9,7 @@ import {okAsync} from 'neverthrow'
 import {FolderBrowser} from '../../src/autopilot/browse/folders.js'
 import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
-import {isAway} from '../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../src/autopilot/settings/run.js'
 import {removeFolder, unlockFiles} from '../../src/autopilot/sources/temporary.js'
 import {Secret} from '../../src/domain/text/secret.js'
 import {systemClock} from '../../src/domain/time/clock.js'
@@ -458,7 +458,7 @@ describe('file backups', () => {
       await backUp()
       const pre = `mv ${lab.root} ${lab.root}.unplugged && mkdir ${lab.root}`
       for (const service of [{...lab.service, pre}, lab.service])
-        expect(isAway(await failed(lab.backUp(service)))).to.equal(true)
+        expect(isUnreachableFailure(await failed(lab.backUp(service)))).to.equal(true)
       expect(fs.readdirSync(lab.root)).to.deep.equal([])
     })
 

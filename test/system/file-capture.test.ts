@@ -8,7 +8,7 @@ import {okAsync} from 'neverthrow'
 import type {Sink} from '../../src/autopilot/catalog/payload.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import type {Component} from '../../src/autopilot/settings/component.js'
-import {isAway} from '../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../src/autopilot/settings/run.js'
 import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
 import {removeLeftovers} from '../../src/autopilot/sources/temporary.js'
 import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '../helpers/file-capture.js'
@@ -139,7 +139,10 @@ describe('capturing the files of a service', () => {
       const calls = fs.statSync(at('calls')).size
       expect(calls).to.be.within(2, 13)
       for (let call = 1; call <= calls; call++)
-        expect(isAway((await readInto(drain, service, failingAt(call)))._unsafeUnwrapErr()), `${call}`).to.equal(true)
+        expect(
+          isUnreachableFailure((await readInto(drain, service, failingAt(call)))._unsafeUnwrapErr()),
+          `${call}`,
+        ).to.equal(true)
     })
   })
 

@@ -8,7 +8,7 @@ import {err, ok, ResultAsync} from 'neverthrow'
 import type {Destination} from '../../src/autopilot/catalog/destination.js'
 import type {Payload} from '../../src/autopilot/catalog/payload.js'
 import type {Damage, Receipt} from '../../src/autopilot/catalog/records.js'
-import {isAway} from '../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../src/autopilot/settings/run.js'
 import {failure, type Failure} from '../../src/domain/failure.js'
 import {contentsOf, describeDestinationContract, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab} from '../helpers/autopilot/restic-lab.js'
@@ -334,12 +334,12 @@ describe('restic repositories', () => {
     await backUp(repository)
     fs.rmSync(lab.at('far'), {recursive: true})
     const gone = (await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr()
-    expect(isAway(gone)).to.equal(true)
+    expect(isUnreachableFailure(gone)).to.equal(true)
     expect(gone.hint).to.contain('backup adopt attic')
     await succeeded((await lab.open(repository)).adopt!())
     await backUp(repository)
     const unreachable = await (await lab.open('rest:http://bob:S3CRET@127.0.0.1:1/x')).list({known: []})
-    expect(isAway(unreachable._unsafeUnwrapErr())).to.equal(true)
+    expect(isUnreachableFailure(unreachable._unsafeUnwrapErr())).to.equal(true)
     expect(JSON.stringify(unreachable)).not.to.contain('S3CRET')
   })
 

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {nativeScript} from '../../src/domain/guest/native-command.js'
 import {causeOf} from '../../src/domain/task/cause.js'
 import {ClusterRepository} from '../../src/repositories/cluster/cluster.js'
-import {meaningOf} from '../../src/repositories/failure-rules.js'
+import {classifyError} from '../../src/repositories/failure-rules.js'
 
 describe('commands for people to copy', () => {
   it('hold only names that guests and nodes can have', async () => {
@@ -25,7 +25,7 @@ describe('commands for people to copy', () => {
       `volume '${evil}:x' does not exist`,
     ]
     for (const text of said) {
-      const {details, hint = ''} = meaningOf(text)!
+      const {details, hint = ''} = classifyError(text)!
       const facts = {reason: details.reason, details, upid: 'UPID:', node: 'pve1', taskType: 'qmstart'}
       const commands = [hint, causeOf(facts)?.next ?? ''].join(' ').replaceAll(/'[^']*'/g, '')
       expect(commands, text).not.to.contain('touch')

@@ -8,7 +8,7 @@ import {warningsIn} from '../../src/domain/task/log.js'
 import {parseIp} from '../../src/domain/text/ip-address.js'
 import {RequestError} from '../../src/proxmox/request-error.js'
 import {failureFromRequest} from '../../src/repositories/failure-from-request.js'
-import {meaningOf} from '../../src/repositories/failure-rules.js'
+import {classifyError} from '../../src/repositories/failure-rules.js'
 import {reasonOf} from '../../src/repositories/parameter-errors.js'
 import {ownerNode} from '../../src/services/create/new-vm.js'
 import {datedName} from '../../src/services/template/replace.js'
@@ -28,9 +28,9 @@ describe('a hundred thousand characters of hostile text', function () {
   })
 
   it('is read quickly as an error', () => {
-    expect(meaningOf(many('lxc-usernsexec  tar xpf ', 5 * LENGTH))?.kind).to.equal('task-failed')
+    expect(classifyError(many('lxc-usernsexec  tar xpf ', 5 * LENGTH))?.kind).to.equal('task-failed')
     for (const text of ['shutdown', 'VM is locked (', "failed to open file '"])
-      expect(meaningOf(many(text))).to.equal(undefined)
+      expect(classifyError(many(text))).to.equal(undefined)
     const forbidden = new RequestError(
       {kind: 'status', status: 403, reason: '', text: many('(/', 2 * LENGTH)},
       {method: 'get', path: '/nodes'},

@@ -30,7 +30,7 @@ describe('access to nodes and guests', () => {
     const programs = new Programs({PATH: '/nonexistent'}).withSimulation(() => ({}) as SimulatedHosts)
     const restic = {command: 'restic', args: ['snapshots'], env: {RESTIC_REPOSITORY: 'sftp:nas:/backups'}}
     for (const program of [restic, {command: '/usr/bin/scp', args: []}]) {
-      const result = await programs.lasting().within(60_000, (limited) => limited.run(program))
+      const result = await programs.uninterruptible().within(60_000, (limited) => limited.run(program))
       expect(result._unsafeUnwrapErr().message).to.contain('the simulator cannot')
     }
   })

@@ -6,7 +6,7 @@ import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './rec
  * Stores the backups of one service at one destination. Drivers report facts, and never decide whether a backup is ok or expired.
  * State that services share, such as an open repository, is cached by the driver for one `Autopilot` instance.
  *
- * If the disk is not mounted or the server is unreachable, every method fails in a way that `isAway` recognizes. Replicas are
+ * If the disk is not mounted or the server is unreachable, every method fails in a way that `isUnreachableFailure` recognizes. Replicas are
  * never reported as missing or damaged in that case.
  */
 export interface Destination {
@@ -187,14 +187,14 @@ export interface UploadOptions {
 /** A replica that is being stored. It is not listed before `commit`, unless the hypervisor writes it natively. */
 export interface Upload {
   /** Stores the data. For a new backup, this runs between the `pre` and `post` hooks. */
-  write(payload: Payload): Async<Written>
+  write(payload: Payload): Async<WrittenData>
   /** Reads the new data back from the medium, and then signs and stores the receipt. */
   commit(summary: Summary): Async<Listed>
   /** Releases resources, and removes uncommitted data that cannot be resumed. Always called last. Never fails. */
   close(): Promise<void>
 }
 
-export interface Written {
+export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
   /**
@@ -209,7 +209,7 @@ export interface Written {
 }
 
 /** Returns an empty result list for a file query, and a function that adds an entry to it if the query matches. */
-export function collector({onStart, paths, select}: FileQuery = {}): {
+export function fileCollector({onStart, paths, select}: FileQuery = {}): {
   readonly files: FileEntry[]
   readonly add: (file: FileEntry) => void
 } {

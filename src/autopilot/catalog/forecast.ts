@@ -20,14 +20,14 @@ const KEPT_DAYS = 365
 const MAX_BACKUPS = 5000
 
 /** Position of a backup in time, measured in intervals of the schedule since the first backup. */
-export type Place = number
+export type SchedulePosition = number
 
 /**
  * Converts backup times to positions in the schedule. Consecutive backups are at least one interval apart, so a manual
  * backup counts like a scheduled one.
  * @param times in ms since 1970, oldest first
  */
-export function placesOf(times: readonly number[], intervalMs: number): Place[] {
+export function schedulePositions(times: readonly number[], intervalMs: number): SchedulePosition[] {
   let place = 0
   return times.map((time, index) => {
     const before = times[index - 1]
@@ -43,10 +43,13 @@ export interface KeepOptions {
 }
 
 /** Returns the positions of the backups that exist once the retention keeps its maximum number of backups. */
-export function keptWhenFull(times: readonly number[], {intervalMs, retention, timeZone}: KeepOptions): Place[] {
-  const places = placesOf(times, intervalMs)
+export function positionsAtFullRetention(
+  times: readonly number[],
+  {intervalMs, retention, timeZone}: KeepOptions,
+): SchedulePosition[] {
+  const places = schedulePositions(times, intervalMs)
   const [last = 0, lastPlace = 0] = [times.at(-1), places.at(-1)]
-  const kept = (more: number): Place[] => {
+  const kept = (more: number): SchedulePosition[] => {
     const coming = Array.from({length: more}, (_, index) => index + 1)
     const all = [
       ...times.map((time, index) => ({time: time / 1000, place: places[index] ?? 0, group: ''})),
@@ -80,7 +83,7 @@ export interface StorageNeed {
   readonly sizeBytes: number
   readonly changes: ChangeBasis
   /** Position in the schedule of the newest backup that was measured. */
-  readonly place: Place
+  readonly place: SchedulePosition
   readonly archiveBytes: number
   readonly archiveGrowth: number
   /** Total size of the deduplicated chunks. */
@@ -94,7 +97,7 @@ export interface StorageNeed {
 }
 
 /** The data of a service as it is now. */
-export interface Present {
+export interface CurrentData {
   readonly sizeBytes: number
   readonly files?: readonly SurveyedFile[]
   /** Compression ratios: stored size divided by data size. Default: the ratio of the newest archive, or else 1. */
@@ -109,9 +112,9 @@ type Recorded = Pick<Receipt, 'addedBytes' | 'sizeBytes' | 'storedBytes' | 'time
  * @param history oldest first
  * @param present default: the data is as large as in the newest backup
  */
-export function needOf(
+export function estimateStorageNeed(
   history: readonly Recorded[],
-  present: Present | undefined,
+  present: CurrentData | undefined,
   clock: {readonly intervalMs: number; readonly now: number},
 ): StorageNeed | undefined {
   const sizeBytes = (present ?? history.at(-1))?.sizeBytes
@@ -119,7 +122,7 @@ export function needOf(
   const archive = history.findLast((receipt) => receipt.storedBytes !== undefined && receipt.sizeBytes > 0)
   const compression = (archive?.storedBytes ?? 1) / (archive?.sizeBytes ?? 1)
   const ratios = present?.ratios ?? {archive: compression, chunks: compression}
-  const places = placesOf(
+  const places = schedulePositions(
     history.map(({time}) => time),
     clock.intervalMs,
   )
@@ -214,8 +217,8 @@ export function storageUse(
   readonly chunks: StorageUse
 } {
   const made = times.length === 0 ? [options.now] : times
-  const existing = placesOf(made, options.intervalMs)
-  const kept = keptWhenFull(made, options)
+  const existing = schedulePositions(made, options.intervalMs)
+  const kept = positionsAtFullRetention(made, options)
   const [now, full] = [storageFor(need, existing), storageFor(need, kept)]
   return {
     backups: {now: times.length, full: kept.length},
@@ -230,9 +233,10 @@ export function storageUse(
  */
 function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,
-  kept: readonly Place[],
+  kept: readonly SchedulePosition[],
 ): {readonly archiveBytes: number; readonly chunkBytes: number} {
-  const at = (bytes: number, growth: number, when: Place): number => Math.max(0, bytes + growth * (when - place))
+  const at = (bytes: number, growth: number, when: SchedulePosition): number =>
+    Math.max(0, bytes + growth * (when - place))
   const archives = kept.map((when) => at(archiveBytes, archiveGrowth, when))
   const old = kept.slice(1).map((when, index) => replaced(when - (kept[index] ?? when)))
   return {

@@ -6,9 +6,9 @@ import {type FileHistory, inspectFiles, isAboutFiles} from './changes/files.js'
 import {inspectIdentity, inspectSize} from './changes/guests.js'
 import {isWithinAny, parentOf, volatileTest} from './changes/paths.js'
 import {grouping, routineTest} from './changes/routine.js'
-import {inspectRows, pathsJudgedByRows} from './changes/rows.js'
+import {inspectRows, pathsCheckedByRows} from './changes/rows.js'
 import {inspectWarnings, type SeenWarning} from './changes/warnings.js'
-import {isOpen, unchanged} from './changes/wording.js'
+import {isOpen, unchangedDraft} from './changes/wording.js'
 import {METADATA_FOLDER} from './metadata.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js'
 
@@ -86,7 +86,7 @@ export function inspect(input: InspectionInput): Inspection {
   const comparisonWith = comparer(input)
   const latest = previous && comparisonWith(previous)
   const isDeclaredVolatile = volatileTest(input.volatile, input.previous?.files ?? files ?? [])
-  const serverPaths = pathsJudgedByRows(components, input.earlier ?? [])
+  const serverPaths = pathsCheckedByRows(components, input.earlier ?? [])
   const isVolatile = (path: string) =>
     isDeclaredVolatile(path) || isWithinAny(path, serverPaths) || isMetadataFile(path)
   const isRoutine = routineTest(history.turnovers ?? [], grouping(history.reportedTrees ?? []), latest)
@@ -148,5 +148,7 @@ function isMetadataFile(path: string): boolean {
 }
 
 function openFileFindings(findings: readonly Finding[]): FindingDraft[] {
-  return findings.filter((finding) => isAboutFiles(finding) && isOpen(finding)).map((finding) => unchanged(finding))
+  return findings
+    .filter((finding) => isAboutFiles(finding) && isOpen(finding))
+    .map((finding) => unchangedDraft(finding))
 }

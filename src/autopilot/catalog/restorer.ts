@@ -9,7 +9,7 @@ export interface Restorer {
   /** Checks a restore and describes it. Changes nothing, and does not read the data of the backup. */
   planRestore(request: RestoreRequest): Async<RestorePlan>
   /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
-  restore(request: RestoreRequest, context: RestoreContext): Async<Restored>
+  restore(request: RestoreRequest, context: RestoreContext): Async<RestoreResult>
   /** Returns the restore in place that can be undone next. Fails with `not-found`. Absent if restores cannot be undone. */
   lastRestore?(): Async<UndoableRestore>
   /** Boots backups for restore tests. Without a sandbox, a restore test restores to a folder and compares the files. */
@@ -122,7 +122,7 @@ export interface RestoreProgress {
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
   readonly staged?: string
   /** The result of the restore, recorded before the temporary copy of the backup is deleted. */
-  readonly restored?: Restored
+  readonly restored?: RestoreResult
 }
 
 export interface RestoreContext {
@@ -145,7 +145,7 @@ export interface RestoreContext {
 }
 
 /** The result of a restore. Each source adds its own fields for scripts, as plain JSON. */
-export interface Restored {
+export interface RestoreResult {
   /** A summary for the user of what was restored and where. */
   readonly summary: string
   /** The settings of a guest that did not come back as they were saved. */
@@ -174,13 +174,13 @@ export interface Sandbox {
   /** Lists the test guests that the selected runs have left behind. */
   list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
   /** Checks that a test guest could be examined, and inspects the original, which may be stopped or deleted. */
-  prepare(): Async<Baseline>
+  prepare(): Async<OriginalGuestFacts>
   /** Creates a test guest and marks it with the run. Removes the incomplete guest if that fails. Marks failures with `notTestable` unless the backup may be their cause. */
-  restore(run: string, data: BackupData, baseline: Baseline): Async<TestGuest>
+  restore(run: string, data: BackupData, baseline: OriginalGuestFacts): Async<TestGuest>
 }
 
 /** Facts about the original guest that tell a restore test what to expect from the test guest. */
-export interface Baseline {
+export interface OriginalGuestFacts {
   /** The systemd units that have failed in the original guest too, as `FAILED_UNITS` prints them. */
   readonly failedUnits: readonly string[]
   /** Why no program can run in the guest: `its guest agent is off`. */

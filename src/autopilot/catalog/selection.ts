@@ -90,7 +90,7 @@ export function isTrusted(backup: Backup): boolean {
  * True if nothing proves that the autopilot made a backup. This includes damaged backups, because a forger can also
  * damage the repository.
  */
-export function isUnproven({isAlsoUnknown, state}: Backup): boolean {
+export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true
 }
 
@@ -115,7 +115,7 @@ function distrustRank({from, mayBeIntact, state, wasRejected}: Backup): number {
  * Returns the warnings to show before a backup is restored.
  * @param askedPlace the destination that the user asked for
  */
-export function doubtsAbout(backup: Backup, now: number, askedPlace?: string): string[] {
+export function backupWarnings(backup: Backup, now: number, askedPlace?: string): string[] {
   const {from, mayBeIntact, place, state, time, wasRejected} = backup
   const id = shortBackupId(backup.id)
   const doubts: string[] = []

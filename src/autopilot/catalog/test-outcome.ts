@@ -1,5 +1,5 @@
 import type {Failure} from '../../domain/failure.js'
-import {isAway} from '../settings/run.js'
+import {isUnreachableFailure} from '../settings/run.js'
 import type {AutopilotState, ServiceStep} from '../state/state.js'
 
 // A restore test passes, fails, or is not testable. It fails only with evidence about the backup itself.
@@ -35,12 +35,14 @@ const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
  * is retried.
  */
 export function notTestable(failed: Failure): Failure {
-  return isAway(failed) ? failed : {...failed, details: {...failed.details, reason: NOT_TESTABLE}}
+  return isUnreachableFailure(failed) ? failed : {...failed, details: {...failed.details, reason: NOT_TESTABLE}}
 }
 
 /** True if the failure of a restore test says nothing about the backup. */
 export function isNotTestable(failed: Failure): boolean {
-  return ENVIRONMENT_FAILURES.has(failed.kind) || failed.details?.['reason'] === NOT_TESTABLE || isAway(failed)
+  return (
+    ENVIRONMENT_FAILURES.has(failed.kind) || failed.details?.['reason'] === NOT_TESTABLE || isUnreachableFailure(failed)
+  )
 }
 
 export interface TestHistory {

@@ -99,7 +99,7 @@ export function assess({observations, receipt}: Replica): Assessment {
  * Returns the newest replica that may be the parent of an incremental backup. Replicas from before wrong contents were
  * discovered do not qualify.
  */
-export function soundParent(newestFirst: readonly Replica[]): Receipt | undefined {
+export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
   const since = Math.max(0, ...assessed.map(({assessment}) => wrongContentsFoundAt(assessment) ?? 0))
   return assessed.find(({assessment, receipt}) => assessment.condition === 'intact' && receipt.time >= since)?.receipt

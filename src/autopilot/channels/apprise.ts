@@ -3,7 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {sendWith} from './command.js'
 import {channelKind, requiredSecret} from './kind.js'
-import {textWithLink, withoutMentions} from './literal.js'
+import {textWithLink, withoutMentions} from './formatting.js'
 
 /** Apprise has no common priority option. Each target service derives its icon, color or urgency from the notification type. */
 const TYPES = {critical: 'failure', warning: 'warning', info: 'info'}

@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {Program, Programs} from '../programs/program.js'
 import {described} from '../../domain/described.js'
-import {words, wordsOf} from '../settings/fields.js'
+import {words, commandArguments} from '../settings/fields.js'
 import {channelKind} from './kind.js'
 
 const MAX_MS = 60_000
@@ -17,7 +17,7 @@ export const command = channelKind({
     ),
   },
   async send({command: line}, message, {programs}) {
-    const [file = '', ...args] = wordsOf(line)
+    const [file = '', ...args] = commandArguments(line)
     return sendWith({command: file, args}, `${JSON.stringify(message)}\n`, programs)
   },
 })

@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {uuidFrom} from '../../domain/text/uuid.js'
-import {momentsIn} from '../../domain/time/zone.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import type {Autopilot} from '../autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../settings/notification.js'
 import {serviceInName} from '../settings/monitored.js'
@@ -54,7 +54,10 @@ export class Delivery {
       const optional = defined({phase, cause, title, nextStep: step && withFile(step)})
       return {id: notification.id, event, severity, service, text: withFile(text), createdAt, ...optional}
     })
-    return {...messageOf(id, payload, momentsIn(settings.timeZone)), ...defined({url: this.linkTo(notifications)})}
+    return {
+      ...messageOf(id, payload, zonedTimeFormatter(settings.timeZone)),
+      ...defined({url: this.linkTo(notifications)}),
+    }
   }
 
   /** Sends queued notifications through one channel, and records each result. Returns the failure, if there was one. */

@@ -8,10 +8,10 @@ import {
 import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
-import type {Turn} from '../state/messages.js'
+import type {SubjectChange} from '../state/messages.js'
 
 /** The last notification that a channel received about a subject, such as the health of one service. */
-export interface Told {
+export interface LastReceived {
   /** Time of the newest event that the notification covered. */
   readonly at: number
   /** When the notification was delivered, which can be long after it was queued. */
@@ -27,7 +27,7 @@ export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'next
   readonly begun: NotificationEvent
 }
 
-export interface TellingRules {
+export interface AlertRules {
   readonly cooldownMs: number
   /** Formats a time with its time zone. */
   timeText(time: number): string
@@ -46,10 +46,10 @@ const LATE_REPORT_MS = 3 * DAY_MS
 /** A backup that keeps failing for the same reason is reported again after this time. */
 const REPEAT_MS = 7 * DAY_MS
 
-const isEnd = ({event}: Turn): boolean => kindOfEvent(event).isEnd === true
+const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
 
 /** Removes dates, sizes and IDs from a failure's text, so that repeats of the same failure compare as equal. */
-const reasonOf = ({text}: Turn): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
+const reasonOf = ({text}: SubjectChange): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
 /**
  * Returns the notification that brings a channel up to date on one subject, or undefined if none is due.
@@ -57,10 +57,10 @@ const reasonOf = ({text}: Turn): string => text.replaceAll(/[\w-]*\d[\w-]*/g, ''
  * @param last the last notification that the channel received about the subject
  */
 export function dueMessage(
-  recorded: readonly Turn[],
-  last: Told | undefined,
+  recorded: readonly SubjectChange[],
+  last: LastReceived | undefined,
   now: number,
-  {cooldownMs, remedy, timeText}: TellingRules,
+  {cooldownMs, remedy, timeText}: AlertRules,
 ): DueMessage | undefined {
   // A timestamp in the future comes from a clock that was ahead. Treat it as older than the cooldown.
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
@@ -121,7 +121,7 @@ export function dueMessage(
   // Failing backups repeat their alert only weekly, because a separate alert fires when the last good backup becomes too old.
   const repeatMs = topic === 'backup' ? Math.max(cooldownMs, REPEAT_MS) : cooldownMs
   const known = new Set(problems.flatMap((turn) => (turn.at <= sent.at ? reasonOf(turn) : [])))
-  const isNew = (turn: Turn): boolean =>
+  const isNew = (turn: SubjectChange): boolean =>
     turn.at > sent.at && (turn.at - sent.sentAt >= repeatMs || !known.has(reasonOf(turn)))
   const newTexts = problems.filter((turn) => isNew(turn)).map(({text}) => text)
   return newTexts.length > 0 && now - sent.sentAt >= cooldownMs ? compose('begins', newTexts, since()) : undefined

@@ -6,9 +6,9 @@ import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {described, optional} from '../../domain/described.js'
 import {port, text, words} from '../settings/fields.js'
 import {channelKind, secret} from './kind.js'
-import {textWithLink} from './literal.js'
-import {notSent, SEND_TIMEOUT_MS} from './post.js'
-import {distrust, tlsOptions, trustSettings, type Trust} from './trust.js'
+import {textWithLink} from './formatting.js'
+import {deliveryFailure, SEND_TIMEOUT_MS} from './post.js'
+import {certificateError, tlsOptions, trustSettings, type Trust} from './trust.js'
 
 const SUBMISSION_PORT = 587
 const TLS_PORT = 465
@@ -109,8 +109,8 @@ async function connected(
         new Promise<void>((resolve, reject) => begin((error) => (error ? reject(error) : resolve()))),
       ])
     await step((done) => connection.connect(done))
-    const problem = distrust(connection._socket || undefined, trust)
-    if (problem !== undefined) return err(notSent(false, problem))
+    const problem = certificateError(connection._socket || undefined, trust)
+    if (problem !== undefined) return err(deliveryFailure(false, problem))
     if (user !== undefined) await step((done) => connection.login({credentials: {user, pass}}, done))
     return Promise.race([broken, work(connection)])
   }
@@ -121,7 +121,7 @@ async function connected(
     // A 5xx response after the email body means that the server rejected the content, as spam filters do.
     return isTransmitted() && responseCode >= 500
       ? err(failure('refused', message))
-      : err(notSent(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
+      : err(deliveryFailure(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
   } finally {
     connection.close()
   }

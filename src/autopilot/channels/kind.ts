@@ -6,7 +6,7 @@ import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {Message} from '../settings/notification.js'
 import type {Channel, ReadSecret} from '../settings/settings.js'
-import {notSent, reach} from './post.js'
+import {deliveryFailure, testConnection} from './post.js'
 
 /**
  * A channel setting that is a secret. The config file contains either the value, or a file, command or environment
@@ -30,7 +30,7 @@ type Values<S extends ChannelSettings> = {
       : never
 }
 
-export interface Means {
+export interface ChannelContext {
   readonly programs: Programs
   /** The plugin to run. Set only for channels of type `plugin`. */
   readonly plugin?: Plugin
@@ -50,7 +50,11 @@ export interface ChannelKind {
    * Makes one attempt to send a message. Fails with `unreachable` if the message was not delivered, `outcome-unknown`
    * if it may have arrived, `refused` if the server rejects its text, and `partial` if only some recipients got it.
    */
-  send(settings: Readonly<Record<string, unknown>>, message: Message, means: Means): PromiseLike<Result<void, Failure>>
+  send(
+    settings: Readonly<Record<string, unknown>>,
+    message: Message,
+    means: ChannelContext,
+  ): PromiseLike<Result<void, Failure>>
   /** Tests the connection and login without sending a message. Default: connect to the server in the `url` setting. */
   check?(settings: Readonly<Record<string, unknown>>): PromiseLike<Result<void, Failure>>
 }
@@ -76,7 +80,7 @@ export function channelKind<S extends ChannelSettings>(kind: {
   readonly type: string
   readonly description: string
   readonly settings: S
-  send(settings: Values<S>, message: Message, means: Means): PromiseLike<Result<void, Failure>>
+  send(settings: Values<S>, message: Message, means: ChannelContext): PromiseLike<Result<void, Failure>>
   check?(settings: Values<S>): PromiseLike<Result<void, Failure>>
 }): ChannelKind {
   return kind
@@ -117,7 +121,8 @@ export function newChannel(
     ...(plugin && {plugin}),
     check: () =>
       use(
-        async (all) => kind.check?.(all) ?? (typeof all['url'] === 'string' ? reach(all['url'], all) : ok(undefined)),
+        async (all) =>
+          kind.check?.(all) ?? (typeof all['url'] === 'string' ? testConnection(all['url'], all) : ok(undefined)),
       ),
     send: (message, programs) => use((all) => kind.send(all, message, {programs, ...(plugin && {plugin})})),
   }
@@ -130,6 +135,6 @@ async function attempt(work: () => Promise<Result<void, Failure>>): Promise<Resu
   try {
     return await work()
   } catch (error) {
-    return err(notSent(false, (error as Error).message))
+    return err(deliveryFailure(false, (error as Error).message))
   }
 }

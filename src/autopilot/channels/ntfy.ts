@@ -1,6 +1,6 @@
 import {isPublic} from '../settings/health-check.js'
 import {channelKind, requiredSecret, secret} from './kind.js'
-import {post, reach} from './post.js'
+import {post, testConnection} from './post.js'
 import {trustSettings} from './trust.js'
 
 /** The ntfy server rejects messages that are much longer than this. */
@@ -26,7 +26,7 @@ export const ntfy = channelKind({
       {...trust, isOpen: isOpen(server, token)},
     )
   },
-  check: ({token, url, ...trust}) => reach(url, {...trust, isOpen: isOpen(url, token)}),
+  check: ({token, url, ...trust}) => testConnection(url, {...trust, isOpen: isOpen(url, token)}),
 })
 
 /**

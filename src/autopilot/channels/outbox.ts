@@ -4,12 +4,12 @@ import type {Channel} from '../settings/settings.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
-import {momentsIn} from '../../domain/time/zone.js'
-import {isOver, type StoredNotification, type Subject, type Turn} from '../state/messages.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {isOver, type StoredNotification, type Subject, type SubjectChange} from '../state/messages.js'
 import type {Autopilot} from '../autopilot.js'
 import {nextStep, type Alert, type ProblemAlert} from './alert.js'
 import {Delivery} from './delivery.js'
-import {dueMessage, type DueMessage, type Told} from './due.js'
+import {dueMessage, type DueMessage, type LastReceived} from './due.js'
 
 export interface UnsentMessage {
   readonly channel: string
@@ -33,7 +33,7 @@ export class Outbox {
   private readonly delivery: Delivery
 
   constructor(private readonly autopilot: Autopilot) {
-    this.timeText = momentsIn(autopilot.settings.timeZone)
+    this.timeText = zonedTimeFormatter(autopilot.settings.timeZone)
     this.delivery = new Delivery(autopilot)
   }
 
@@ -54,7 +54,7 @@ export class Outbox {
       const {impact: effect, nextStep: step, outage, severity} = alert as Partial<ProblemAlert>
       // If the given outage has a cause of its own, such as a lost quorum, the user gets an alert about that cause instead.
       const root = outage && (this.autopilot.health.last().get(outage)?.cause?.name ?? outage)
-      const turn: Turn = {
+      const turn: SubjectChange = {
         at: nextAfter(known.turns.at(-1), timing.now()),
         event,
         text,
@@ -276,18 +276,18 @@ const nameOf = ({name}: Channel): string => `channel ${name}`
 const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
 /** Returns a timestamp for a new event that sorts after the previous event, unless the previous timestamp is in the future. */
-function nextAfter(last: Turn | undefined, now: number): number {
+function nextAfter(last: SubjectChange | undefined, now: number): number {
   return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)
 }
 
-function lastReceived(notification: StoredNotification | undefined): Told | undefined {
+function lastReceived(notification: StoredNotification | undefined): LastReceived | undefined {
   if (notification?.phase === undefined) return undefined
   const {createdAt, isDoubtful = false, phase, seen = createdAt, sentAt} = notification
   return {at: seen, phase, sentAt: sentAt ?? createdAt, isCertain: sentAt !== undefined && !isDoubtful}
 }
 
 /** Applies a channel's `on` setting. A channel that subscribes to a problem also gets its recovery. */
-function wantedBy({on}: Channel, due: DueMessage | undefined, last: Told | undefined): DueMessage | undefined {
+function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived | undefined): DueMessage | undefined {
   if (due === undefined) return undefined
   const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))
   return isWanted ? due : undefined

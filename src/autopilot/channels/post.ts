@@ -3,7 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {redact} from '../../domain/text/redact.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
-import {connected, Distrust, type Trust} from './trust.js'
+import {connectVerified, UntrustedCertificate, type Trust} from './trust.js'
 
 /** Time limit for sending one notification. */
 export const SEND_TIMEOUT_MS = 20_000
@@ -24,7 +24,7 @@ export function post(
   headers: Readonly<Record<string, string>> = {},
   trust: Trust = {},
 ): Promise<Result<void, Failure>> {
-  return ask(url, {method: 'POST', text: JSON.stringify(body), headers, trust})
+  return sendRequest(url, {method: 'POST', text: JSON.stringify(body), headers, trust})
 }
 
 interface WebRequest {
@@ -38,12 +38,12 @@ interface WebRequest {
  * Sends one HTTP request without retries. Fails with `refused` if the server rejects the body, `outcome-unknown` on a
  * timeout after the request was sent, and `unreachable` for every other error.
  */
-export async function ask(
+export async function sendRequest(
   url: string,
   {headers, method, text = '', trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
   if (!URL.canParse(url) || !/^https?:/.test(url))
-    return err(notSent(false, 'the URL is not a valid HTTP or HTTPS address'))
+    return err(deliveryFailure(false, 'the URL is not a valid HTTP or HTTPS address'))
   const address = new URL(url)
   // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
   const login = [address.username, address.password]
@@ -51,7 +51,7 @@ export async function ask(
     .join(':')
   let isSent = false
   const send = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
-    const socket = await connected(address, trust, signal)
+    const socket = await connectVerified(address, trust, signal)
     // eslint-disable-next-line boundaries/dependencies -- imported on first use, so it does not slow down startup
     const {request} = await import('node:http')
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -77,12 +77,12 @@ export async function ask(
       status >= 200 && status < 300 ? await errorInBody(response, keysIn(address)) : `the server returned ${status}`
     response.destroy()
     if (problem === undefined) return ok(undefined)
-    return err(REFUSED.has(status) ? failure('refused', problem) : notSent(false, problem, BUSY.has(status)))
+    return err(REFUSED.has(status) ? failure('refused', problem) : deliveryFailure(false, problem, BUSY.has(status)))
   }
   try {
     return await withTimeLimit(SEND_TIMEOUT_MS, send)
   } catch (error) {
-    return err(notSent(isTimeout(error) && isSent, reasonOf(error)))
+    return err(deliveryFailure(isTimeout(error) && isSent, reasonOf(error)))
   }
 }
 
@@ -121,13 +121,13 @@ function keysIn({pathname, searchParams}: URL): string[] {
 /**
  * Connects to the server of a URL and verifies its certificate, without sending a request. Fails with `unreachable`.
  */
-export async function reach(url: string, trust: Trust): Promise<Result<void, Failure>> {
+export async function testConnection(url: string, trust: Trust): Promise<Result<void, Failure>> {
   try {
-    const socket = await withTimeLimit(SEND_TIMEOUT_MS, (signal) => connected(new URL(url), trust, signal))
+    const socket = await withTimeLimit(SEND_TIMEOUT_MS, (signal) => connectVerified(new URL(url), trust, signal))
     socket.destroy()
     return ok(undefined)
   } catch (error) {
-    return err(notSent(false, reasonOf(error)))
+    return err(deliveryFailure(false, reasonOf(error)))
   }
 }
 
@@ -137,7 +137,7 @@ export async function reach(url: string, trust: Trust): Promise<Result<void, Fai
  */
 function reasonOf(error: unknown): string {
   const {code, name} = error as Error & {code?: string}
-  if (error instanceof Distrust) return error.message
+  if (error instanceof UntrustedCertificate) return error.message
   return isTimeout(error)
     ? 'the server did not respond in time'
     : typeof code === 'string'
@@ -153,6 +153,6 @@ const isTimeout = (error: unknown): boolean => ['AbortError', 'TimeoutError'].in
  * Returns the failure for an undelivered notification.
  * @param isBusy true if the server asked for a later retry, as mail servers with greylisting do
  */
-export function notSent(mayHaveArrived: boolean, why: string, isBusy = false): Failure {
+export function deliveryFailure(mayHaveArrived: boolean, why: string, isBusy = false): Failure {
   return failure(mayHaveArrived ? 'outcome-unknown' : 'unreachable', why, isBusy ? {details: {isBusy}} : {})
 }

@@ -1,5 +1,5 @@
 import {channelKind, requiredSecret} from './kind.js'
-import {cut} from './literal.js'
+import {truncateText} from './formatting.js'
 import {post} from './post.js'
 
 const SERVER = 'https://api.pushover.net/1/messages.json'
@@ -19,8 +19,8 @@ export const pushover = channelKind({
     post(SERVER, {
       token,
       user,
-      title: cut(title, MAX_TITLE),
-      message: cut(text, MAX_TEXT),
+      title: truncateText(title, MAX_TITLE),
+      message: truncateText(text, MAX_TEXT),
       priority: PRIORITIES[severity],
       ...(url !== undefined && {url}),
     }),

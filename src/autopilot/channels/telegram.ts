@@ -2,7 +2,7 @@ import * as z from 'zod/mini'
 import {described} from '../../domain/described.js'
 import {text} from '../settings/fields.js'
 import {channelKind, requiredSecret} from './kind.js'
-import {cut} from './literal.js'
+import {truncateText} from './formatting.js'
 import {post} from './post.js'
 
 const MAX_CHARACTERS = 4096
@@ -15,7 +15,7 @@ export const telegram = channelKind({
     chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
   },
   send({chat_id: chat, url}, {id, severity, text, title, url: link}) {
-    const literal = cut(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
+    const literal = truncateText(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
     // Send the text as a code block, so that Telegram ignores mentions and links in text that came from servers and
     // guests.
     const entities = [{type: 'pre', offset: 0, length: literal.length}]

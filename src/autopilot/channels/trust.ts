@@ -31,7 +31,7 @@ export function tlsOptions({ca_file: file}: Trust): ConnectionOptions {
 }
 
 /** Returns the reason why a server's TLS certificate is not trusted, or undefined if the certificate is trusted. */
-export function distrust(
+export function certificateError(
   socket: Socket | TLSSocket | undefined,
   {fingerprint, isOpen = false}: Trust,
 ): string | undefined {
@@ -50,14 +50,18 @@ export function distrust(
 }
 
 /** Thrown if a server's TLS certificate is not trusted. No data has been sent to the server. */
-export class Distrust extends Error {}
+export class UntrustedCertificate extends Error {}
 
 /**
  * Connects to the server of a URL and verifies its certificate, without sending data. Aborting the signal closes the
  * socket.
  * @throws `Distrust` for an untrusted certificate, or the socket's error
  */
-export async function connected({hostname, port, protocol}: URL, trust: Trust, signal: AbortSignal): Promise<Socket> {
+export async function connectVerified(
+  {hostname, port, protocol}: URL,
+  trust: Trust,
+  signal: AbortSignal,
+): Promise<Socket> {
   const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])
   const host = hostname.replaceAll(/^\[|\]$/g, '')
   const isSecure = protocol === 'https:'
@@ -69,10 +73,10 @@ export async function connected({hostname, port, protocol}: URL, trust: Trust, s
     signal.addEventListener('abort', () => socket.destroy(signal.reason as Error), {once: true})
     socket.once('error', reject)
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-      const problem = isSecure ? distrust(socket, trust) : undefined
+      const problem = isSecure ? certificateError(socket, trust) : undefined
       if (problem === undefined) return resolve(socket)
       socket.destroy()
-      reject(new Distrust(problem))
+      reject(new UntrustedCertificate(problem))
     })
   })
 }

@@ -3,7 +3,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {HealthCheck} from '../settings/health-check.js'
 import type {Problem} from './kind.js'
 import {kindOf, probe} from './probe.js'
-import {Reports} from './reports.js'
+import {PushReports} from './reports.js'
 
 const MAX_PROGRAMS = 16
 
@@ -16,7 +16,7 @@ export class Checker {
   /** Runs a health check. Returns the problem that it found, or undefined if the check passed. */
   probe(check: HealthCheck): Promise<Problem> {
     const run = (): Promise<Problem> =>
-      probe(check, this.autopilot.programs, (service) => this.autopilot.part(Reports).last(service), this.autopilot)
+      probe(check, this.autopilot.programs, (service) => this.autopilot.part(PushReports).last(service), this.autopilot)
     return kindOf(check).usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

@@ -2,7 +2,7 @@ import type {Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import type {RemoteHost} from '../programs/program.js'
 import {optional} from '../../domain/described.js'
-import {sshHost, words, wordsOf} from '../settings/fields.js'
+import {sshHost, words, commandArguments} from '../settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
@@ -39,7 +39,7 @@ export const command: CheckKind = {
   otherTypes: ['database', 'custom'],
   settings,
   read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
-    command: wordsOf(line ?? script),
+    command: commandArguments(line ?? script),
     ...service.hostOf(host),
   }),
   usesPrograms: true,

@@ -2,7 +2,7 @@ import {described, optional} from '../../domain/described.js'
 import {hostName, text} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
-import {words} from './socket.js'
+import {describeSocketError} from './socket.js'
 
 const settings = {
   name: described(hostName, 'DNS name to resolve.'),
@@ -31,7 +31,7 @@ export const dns: CheckKind = {
       const {code} = error as NodeJS.ErrnoException
       return code === 'ERR_INVALID_IP_ADDRESS'
         ? `${CANNOT_CHECK}the DNS server must be an IP address, not ${server}`
-        : `${name} ${words(error as Error)}`
+        : `${name} ${describeSocketError(error as Error)}`
     }
   },
 }

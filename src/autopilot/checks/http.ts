@@ -7,8 +7,8 @@ import {described, optional} from '../../domain/described.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {count, text, webAddress} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
-import type {CheckKind, CheckMeans, CheckWith, InsideCheck, Problem} from './kind.js'
-import {lookupOf, words} from './socket.js'
+import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, Problem} from './kind.js'
+import {lookupOf, describeSocketError} from './socket.js'
 
 const settings = {
   url: described(webAddress, 'URL that the health check requests with GET.'),
@@ -52,7 +52,7 @@ export const http: CheckKind = {
 
 const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
 
-async function find(check: HttpCheck, {signal}: CheckMeans): Promise<Problem> {
+async function find(check: HttpCheck, {signal}: HealthCheckContext): Promise<Problem> {
   const chain = new RedirectChain(check.url)
   const original = chain.url
   const describe = (problem: Problem): Problem => {
@@ -65,7 +65,7 @@ async function find(check: HttpCheck, {signal}: CheckMeans): Promise<Problem> {
 
   for (;;) {
     const response = await get(chain, check, signal)
-    if (response instanceof Error) return describe(words(response))
+    if (response instanceof Error) return describe(describeSocketError(response))
     try {
       const expiry = certificateProblem(check, response)
       if (expiry !== undefined) return describe(expiry)
@@ -108,7 +108,7 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
       if (text.length > MAX_BODY_BYTES) break
     }
   } catch (error) {
-    return words(error as Error)
+    return describeSocketError(error as Error)
   }
 
   if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`

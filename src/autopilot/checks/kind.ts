@@ -35,7 +35,7 @@ export interface CheckedService {
   pluginOf(settings: object): Plugin
 }
 
-export interface CheckMeans {
+export interface HealthCheckContext {
   /** Runs external programs, and kills them when the health check times out. */
   readonly programs: Programs
   readonly signal: AbortSignal
@@ -84,7 +84,7 @@ export interface CheckKind {
    */
   targetOf(check: HealthCheck): string | undefined
   /** Runs the health check, and returns the problem that it found. */
-  find(check: HealthCheck, means: CheckMeans): Promise<Problem>
+  find(check: HealthCheck, means: HealthCheckContext): Promise<Problem>
   /**
    * Checks components such as disks, each of which gets its own alerts. Returns undefined if their health is unknown at
    * the moment.

@@ -1,7 +1,7 @@
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {CANNOT_CHECK, isPublic, type HealthCheck} from '../settings/health-check.js'
 import type {Programs} from '../programs/program.js'
-import type {CheckKind, CheckMeans, InsideCheck, Problem} from './kind.js'
+import type {CheckKind, HealthCheckContext, InsideCheck, Problem} from './kind.js'
 import {CHECKS} from './list.js'
 
 export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
@@ -15,8 +15,8 @@ export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
 export async function probe(
   check: HealthCheck,
   programs: Programs,
-  lastReport: CheckMeans['lastReport'] = () => ({agoMs: 0, isGood: true}),
-  autopilot?: CheckMeans['autopilot'],
+  lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
+  autopilot?: HealthCheckContext['autopilot'],
 ): Promise<Problem> {
   return programs.within(check.timeoutMs, (limited, signal) => {
     const late = new Promise<Problem>((resolve) => {

@@ -8,7 +8,7 @@ export interface Report {
 }
 
 /** Records the requests that users' scripts send to the URLs of `push` health checks. */
-export class Reports {
+export class PushReports {
   constructor(private readonly autopilot: Autopilot) {}
 
   add(service: string, isGood: boolean): void {

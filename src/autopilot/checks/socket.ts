@@ -31,6 +31,6 @@ export async function lookupOf(host: string, signal: AbortSignal): Promise<{read
 }
 
 /** Describes a socket error as the end of a sentence that starts with the host name. */
-export function words(error: NodeJS.ErrnoException): string {
+export function describeSocketError(error: NodeJS.ErrnoException): string {
   return DESCRIPTIONS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
 }

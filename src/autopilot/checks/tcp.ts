@@ -1,7 +1,7 @@
 import {described} from '../../domain/described.js'
 import {hostName, port} from '../settings/fields.js'
 import type {CheckKind, CheckWith} from './kind.js'
-import {lookupOf, words} from './socket.js'
+import {lookupOf, describeSocketError} from './socket.js'
 
 const settings = {
   host: described(hostName, 'Host name or IP address to connect to.'),
@@ -25,7 +25,9 @@ export const tcp: CheckKind = {
         socket.destroy()
         resolve(undefined)
       })
-      socket.on('error', (error) => resolve(`${host.includes(':') ? `[${host}]` : host}:${port} ${words(error)}`))
+      socket.on('error', (error) =>
+        resolve(`${host.includes(':') ? `[${host}]` : host}:${port} ${describeSocketError(error)}`),
+      )
     })
   },
 

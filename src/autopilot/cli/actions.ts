@@ -17,7 +17,7 @@ import {Updaters} from '../services/updaters.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {previewUpdate} from '../update-runs/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
-import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './run-words.js'
+import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './run-texts.js'
 
 /** The daemon functions that dashboard actions call to start runs. */
 interface Engine extends Omit<RestoreEngine, 'command'> {
@@ -49,7 +49,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     textOf: (service: ServiceSettings, autopilot: Autopilot) => Promise<Result<string, Failure>>,
   ): Pick<Action, 'plan'> => ({
     plan: async (service) =>
-      (await textOf(service, installed.anew())).map((text) => ({
+      (await textOf(service, installed.fresh())).map((text) => ({
         text,
         command: command(...words, service.name),
         begin: () => engine.start(kind, service.name),
@@ -61,7 +61,8 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   })
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
     fits: (service) => service.backup || service.isGone === true,
-    plan: async (service, chosen) => planRestore(installed.anew(), {...engine, command}, service, {...chosen, inPlace}),
+    plan: async (service, chosen) =>
+      planRestore(installed.fresh(), {...engine, command}, service, {...chosen, inPlace}),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup

@@ -1,7 +1,7 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {ResultAsync, type Result} from 'neverthrow'
-import {carryOut} from '../../cli/change.js'
+import {runChange} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
@@ -11,10 +11,10 @@ import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
 import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
 import type {Async} from '../catalog/payload.js'
-import type {Restored} from '../catalog/restorer.js'
-import {doubtsAbout, type Backup} from '../catalog/selection.js'
+import type {RestoreResult} from '../catalog/restorer.js'
+import {backupWarnings, type Backup} from '../catalog/selection.js'
 import {chooseBackup, copiesOf} from '../jobs/backups.js'
-import {RestoreRuns, type RestoreOrder} from '../jobs/restore.js'
+import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import {Transfers} from '../runs/transfers.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {isReplicaAtFault} from '../sources/unpack.js'
@@ -105,7 +105,7 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
 }
 
 async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {
-  for (const doubt of doubtsAbout(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
+  for (const doubt of backupWarnings(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
   return backup
 }
 
@@ -151,7 +151,7 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
     )
   const tracked = () => autopilot.part(Transfers).track({name: service.name, action: 'restoring'}, apply)
-  return carryOut(command, makePlan({preview: planned.preview, apply: tracked}), flags, {
+  return runChange(command, makePlan({preview: planned.preview, apply: tracked}), flags, {
     planned: ({path: from, target}) => `would restore ${from} to ${target}`,
     done: ({files, path: from, target}) =>
       `${from} restored to ${target}${files > 1 ? ` (${counted(files, 'file')})` : ''}`,
@@ -166,9 +166,9 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
  */
 export function performRestore(
   {autopilot, command, service}: RestoreCommand,
-  order: RestoreOrder,
+  order: RestoreJob,
   shown: readonly string[] = [],
-): Async<Restored> {
+): Async<RestoreResult> {
   return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
     // For a guest, the warnings were already printed with the restore plan.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
@@ -196,7 +196,7 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
       summary = text
       return result
     })
-  return carryOut(
+  return runChange(
     command,
     makePlan({preview: plan.preview, warnings: plan.warnings, destructive: true, apply}),
     flags,

@@ -67,7 +67,7 @@ export const runFlags = {
 }
 
 /** Progress and result texts for one kind of run, such as backups. */
-export interface RunWords<T> {
+export interface RunTexts<T> {
   /** Title of the progress display, e.g. `back up services`. */
   readonly title: string
   done(result: T): string
@@ -79,7 +79,7 @@ export interface RunWords<T> {
 }
 
 /** Output that replaces the per-service result list, e.g. the report of a drill. */
-export interface WholeReport {
+export interface RunReport {
   readonly value: object
   readonly text: string
   readonly exitCode?: number
@@ -111,9 +111,9 @@ export abstract class AutopilotCommand extends BaseCommand {
    * Set by commands that fall back to an in-memory database if the state database fails, because a backup or restore
    * matters more than its record. The text explains the consequence to the user.
    */
-  protected readonly unrecorded: string | undefined = undefined
+  protected readonly memoryFallbackNote: string | undefined = undefined
   /** True for long background work, which runs at low process priority. */
-  protected readonly isPatient: boolean = false
+  protected readonly runsAtLowPriority: boolean = false
   /**
    * Whether the command needs the cluster's current guest list. `false`: the recorded list is enough. `later`: the
    * command can start without the list, because it reloads it. `quick`: see `AllGuests.refresh`.
@@ -203,20 +203,20 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /** Returns the settings from the config file. With `guests: all`, they include the cluster's guests. */
-  protected autopilotFile(): Promise<AutopilotSettings> {
+  protected settingsWithGuests(): Promise<AutopilotSettings> {
     this.#loaded ??= this.#withGuests()
     return this.#loaded
   }
 
-  /** Makes the next call of `autopilotFile` reload the cluster's guest list. */
-  protected forgetGuests(): void {
+  /** Makes the next call of `settingsWithGuests` reload the cluster's guest list. */
+  protected reloadGuests(): void {
     this.#loaded = undefined
   }
 
   /**
    * Returns the settings from the config file alone, without the guests that `guests: all` would add from the cluster.
    */
-  protected fileAlone(): Promise<AutopilotSettings> {
+  protected fileSettings(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
       if (settings.approved?.isCurrent === false) await super.warning(outdatedText(settings.file))
       return settings
@@ -239,7 +239,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   async #withGuests(): Promise<AutopilotSettings> {
-    const settings = await this.fileAlone()
+    const settings = await this.fileSettings()
     if (settings.guests === undefined) return settings
     const autopilot = await this.openWith(settings, 'read')
     if (!this.needsGuests)
@@ -254,17 +254,17 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   protected async stateFolder(settings?: AutopilotSettings): Promise<string> {
-    const {stateDir} = settings ?? (await this.fileAlone())
+    const {stateDir} = settings ?? (await this.fileSettings())
     return stateDir ?? path.join(stateFolder(this.environment), 'autopilot')
   }
 
   protected async clusterContext(settings?: AutopilotSettings): Promise<Result<ContextSettings, Failure>> {
-    return clusterContext(this.environment, settings ?? (await this.fileAlone()), this.globals.context)
+    return clusterContext(this.environment, settings ?? (await this.fileSettings()), this.globals.context)
   }
 
   protected async open(folderUse: FolderUse = 'read'): Promise<Autopilot> {
-    const settings = await this.autopilotFile()
-    if (this.isPatient) await this.runtime.lowerPriority?.()
+    const settings = await this.settingsWithGuests()
+    if (this.runsAtLowPriority) await this.runtime.lowerPriority?.()
     return this.openWith(settings, folderUse)
   }
 
@@ -273,10 +273,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     const known = this.#databases.get(folder)
     if (known !== undefined) return known
     const onFallback = (problem: string): void => {
-      this.#outage = `${problem}; ${this.unrecorded}. Check the free space and permissions, or rename the database file to start a new state database`
+      this.#outage = `${problem}; ${this.memoryFallbackNote}. Check the free space and permissions, or rename the database file to start a new state database`
       void this.warning(this.#outage)
     }
-    const database = this.unwrap(Database.open(folder, await loadSqlite(), this.unrecorded ? onFallback : undefined))
+    const database = this.unwrap(
+      Database.open(folder, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
+    )
     this.onClose(() => database.close())
     if (database.damaged !== undefined)
       await this.warning(
@@ -388,13 +390,13 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   /** Returns the named services, or all services with backups enabled if no names are given. */
   protected async services(names: readonly string[]): Promise<readonly ServiceSettings[]> {
-    const {services} = await this.autopilotFile()
+    const {services} = await this.settingsWithGuests()
     return names.length === 0 ? services.filter(({backup}) => backup) : this.named(services, names)
   }
 
   /** Like `services`, but also accepts `_cluster`, the name of the cluster export. */
   protected async storedServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
-    const settings = await this.autopilotFile()
+    const settings = await this.settingsWithGuests()
     return names.includes(CLUSTER_EXPORT) ? this.named(withExport(settings), names) : this.services(names)
   }
 
@@ -409,7 +411,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     isRead = false,
   ): Promise<readonly Target[]> {
     const services = await this.storedServices(names)
-    const settings = await this.autopilotFile()
+    const settings = await this.settingsWithGuests()
     const copies =
       destination === undefined ? settings.copies : await this.named(settings.copies, [destination], 'destination')
     const copied = services.filter(({backup, isGone}) => backup || (isRead && isGone))
@@ -427,7 +429,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     names: readonly string[],
     kind: 'destination' | 'service' = 'service',
   ): Promise<readonly S[]> {
-    const {file, services: all} = await this.autopilotFile()
+    const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
       // An exact service name wins if the service has no other name. Otherwise a guest with the same name would make it
@@ -471,9 +473,9 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async report<T extends object>(
     autopilot: Autopilot,
     requested: number,
-    {isLong, nothing, stopsAtFailure, title, ...words}: RunWords<T>,
+    {isLong, nothing, stopsAtFailure, title, ...words}: RunTexts<T>,
     work: (onDone: () => void, onPhase: (text: string) => void) => Promise<RunResult<T>>,
-    whole?: (run: string) => WholeReport,
+    whole?: (run: string) => RunReport,
   ): Promise<object> {
     this.unwrap(checkNotPaused(autopilot.installation.stateFolder, autopilot.timing.now()))
     let done = 0
@@ -544,7 +546,7 @@ export abstract class AutopilotCommand extends BaseCommand {
    * Warns about cluster guests that are missing from the config file. Stays silent if the cluster is unreachable, which
    * is reported elsewhere.
    */
-  protected async warnOfUnlisted(autopilot: Autopilot): Promise<void> {
+  protected async warnAboutUnlistedGuests(autopilot: Autopilot): Promise<void> {
     const {guests: areAll, monitoring} = autopilot.settings
     if (areAll !== undefined || !monitoring.cluster) return
     const guests = (await unlistedGuests(autopilot)).unwrapOr([])

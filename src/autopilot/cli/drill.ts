@@ -8,15 +8,15 @@ import type {Autopilot} from '../autopilot.js'
 import {Drills, type ManualStep} from '../drills/runs.js'
 import type {RunOptions, RunResult} from '../runs/service-runs.js'
 import {drillText, isTooSlow, type Drill} from '../settings/drill.js'
-import type {RunWords, WholeReport} from './command.js'
+import type {RunTexts, RunReport} from './command.js'
 
-export const DRILLS: RunWords<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}
+export const DRILLS: RunTexts<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}
 
 /**
  * Runs the remaining steps of a drill, and prompts for the results of manual steps. A failed step is part of the
  * result. Fails only if the run cannot be resumed.
  */
-export async function practise(
+export async function runDrill(
   autopilot: Autopilot,
   run: string,
   prompt: () => Prompt,
@@ -29,11 +29,11 @@ export async function practise(
     if (asked.isErr()) stop.abort()
     return asked
   }
-  return autopilot.part(Drills).resume(run, {...options, parallel: 1, signal, ask})
+  return autopilot.part(Drills).resume(run, {...options, parallel: 1, signal, promptManualStep: ask})
 }
 
 /** Returns the report of a drill in Markdown. */
-export function drillReportOf(autopilot: Autopilot, run: string): WholeReport {
+export function drillReportOf(autopilot: Autopilot, run: string): RunReport {
   const value = autopilot.part(Drills).report(run)
   return {
     value,

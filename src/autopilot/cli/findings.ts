@@ -3,7 +3,7 @@ import {failure} from '../../domain/failure.js'
 import type {UncoveredData} from '../catalog/source.js'
 import type {FindingStatus, ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
-import {lackOfSpace, type DestinationForecast} from '../jobs/forecast.js'
+import {spaceWarning, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
 import type {RunResult} from '../runs/service-runs.js'
 import type {Autopilot} from '../autopilot.js'
@@ -84,7 +84,7 @@ export async function reportSpace(
 ): Promise<string[]> {
   const fitting: string[] = []
   for (const forecast of forecasts) {
-    const lack = lackOfSpace(forecast)
+    const lack = spaceWarning(forecast)
     const {space, unknown} = forecast
     if (lack !== undefined) await command.warning(`${lack.message}. ${lack.nextStep}`)
     else if (space !== undefined && forecast.neededBytes !== undefined) {

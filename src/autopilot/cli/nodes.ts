@@ -19,7 +19,7 @@ const TIMEOUT_MS = 4 * 3_600_000
 const PARALLEL = 2
 
 /** Creates the service that upgrades the cluster's nodes. Fails with the connection's failure, e.g. `unreachable`. */
-export async function upgradingNodes(
+export async function nodeUpgradeService(
   autopilot: Autopilot,
   context: ContextSettings,
   environment: AppEnvironment,
@@ -41,8 +41,8 @@ export async function upgradingNodes(
           run: environment.unique(),
         },
         waitOptions: () => installation.waitOptions(TIMEOUT_MS),
-        mostBackupAgeSeconds: maxBackupAge(settings, timing.now()),
-        doubted: new Set(backups.filter((backup) => backup.state !== 'verified').map(({id}) => id)),
+        maxBackupAgeSeconds: maxBackupAge(settings, timing.now()),
+        suspectBackups: new Set(backups.filter((backup) => backup.state !== 'verified').map(({id}) => id)),
       }),
   )
 }

@@ -6,18 +6,18 @@ import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreCapabilities, RestoreTarget} from '../catalog/restorer.js'
-import {doubtsAbout, type Backup} from '../catalog/selection.js'
+import {backupWarnings, type Backup} from '../catalog/selection.js'
 import {PageClock} from '../dashboard/data/page-clock.js'
 import type {ActionPlan, Field} from '../dashboard/site.js'
 import {chooseBackup, knownBackups} from '../jobs/backups.js'
-import {RestoreRuns, type RestoreOrder} from '../jobs/restore.js'
+import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {primaryTarget} from '../settings/target.js'
 import {heldBefore, heldWarning} from './held-backups.js'
 
 export interface RestoreEngine {
   /** Starts a restore in the background, and returns its run ID. */
-  restore(service: ServiceSettings, order: RestoreOrder): Result<string, Failure>
+  restore(service: ServiceSettings, order: RestoreJob): Result<string, Failure>
   /** Returns the command line of an autopilot command. */
   command(...words: readonly string[]): string
   /** The folder under which the dashboard proposes to put restored files. */
@@ -56,7 +56,7 @@ export function planRestore(
     const held = heldBefore(autopilot, service, backup).map((hold) => heldWarning(hold))
     return ok({
       text,
-      warnings: [...doubtsAbout(backup, autopilot.timing.now()), ...held, ...warnings],
+      warnings: [...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
       command: command('backup', 'restore', service.name, '--backup', backup.id, ...flags),
       fields: [backupField(autopilot, service, backup), ...fields],
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),

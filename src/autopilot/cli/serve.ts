@@ -58,7 +58,7 @@ export function usesTls(flags: ServeFlags): boolean {
 }
 
 /** Converts the `serve` flags back to arguments, with absolute paths so that they work from any directory. */
-export function serveWords(flags: ServeFlags, cwd: string): string[] {
+export function serveArguments(flags: ServeFlags, cwd: string): string[] {
   const words = ['--listen', flags.listen, ...(flags.host ?? []).flatMap((name) => ['--host', name])]
   if (flags['read-only']) words.push('--read-only')
   if ((flags.tls as boolean | undefined) !== undefined) words.push(flags.tls ? '--tls' : '--no-tls')
@@ -84,7 +84,7 @@ const VIRTUAL_INTERFACE = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
  * @param host the address from `--listen`
  * @param names the names from `--host`
  */
-export function namesOf(host: string, names: readonly string[], interfaces = os.networkInterfaces()): string[] {
+export function reachableHosts(host: string, names: readonly string[], interfaces = os.networkInterfaces()): string[] {
   if (host !== '0.0.0.0' && host !== '::') return [host]
   if (names.length > 0) return [...names]
   const outer = Object.entries(interfaces).flatMap(([name, all = []]) => (VIRTUAL_INTERFACE.test(name) ? [] : all))
@@ -104,7 +104,7 @@ export function allowedHosts(flags: ServeFlags, {dashboardUrl = ''}: {readonly d
 
 /** Returns the base URLs, without a trailing slash, at which browsers reach a dashboard that listens at `serverUrl`. */
 export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
-  return namesOf(addressOf(flags.listen).host, flags.host ?? []).map((name) => {
+  return reachableHosts(addressOf(flags.listen).host, flags.host ?? []).map((name) => {
     const url = new URL(serverUrl)
     url.hostname = name.includes(':') ? `[${name}]` : name
     return url.origin

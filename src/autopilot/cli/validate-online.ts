@@ -2,7 +2,7 @@ import {ok} from 'neverthrow'
 import {failedText} from '../../cli/output/results.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {lackText} from '../estimate/room.js'
+import {shortageText} from '../estimate/capacity.js'
 import {StorageEstimates} from '../estimate/storage.js'
 import {BackupRuns} from '../jobs/backup.js'
 import {listBackups} from '../jobs/backups.js'
@@ -12,7 +12,7 @@ import {ScanBatch} from '../jobs/scan.js'
 import {Survival} from '../recovery/survival.js'
 import {findLimitations} from '../services/limitations.js'
 import {primaryTargets} from '../settings/target.js'
-import {accessLines, tryAccess} from './deploy/try-access.js'
+import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from './findings.js'
 import {databaseLines} from './output/databases.js'
 
@@ -73,7 +73,7 @@ export async function validateOnline(
         .map((found) => ({copies: found.length})),
     {parallel: 4, signal: autopilot.signal},
   )
-  const access = await tryAccess(autopilot, batch)
+  const access = await testAccess(autopilot, batch)
   for (const warning of access.warnings) await command.warning(warning)
   const denied = access.results.flatMap((result) => (result.ok ? [] : result))
   const {limitations, ...hosts} = await findLimitations(autopilot)
@@ -85,7 +85,7 @@ export async function validateOnline(
   // Estimate storage after the checks, because the checks update the catalog.
   const estimates = autopilot.part(StorageEstimates)
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
-  for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(lackText(room))
+  for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))
   const fitting = await reportSpace(command, destinations)
 
   const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))

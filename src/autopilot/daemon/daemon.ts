@@ -7,13 +7,13 @@ import type {Autopilot} from '../autopilot.js'
 import {allCopyTargets} from '../jobs/replicate.js'
 import {refreshTargets} from '../jobs/scrub.js'
 import {primaryTargets} from '../settings/target.js'
-import type {RestoreOrder} from '../jobs/restore.js'
+import type {RestoreJob} from '../jobs/restore.js'
 import {Outbox} from '../channels/outbox.js'
-import {Examination} from '../monitoring/examination.js'
+import {DoctorMonitor} from '../monitoring/doctor-monitor.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Heartbeat} from './heartbeat.js'
 import {StateOutage} from './state-outage.js'
-import {DaemonRuns, type AskedWork, type Work} from './runs.js'
+import {DaemonRuns, type RequestedWork, type Work} from './runs.js'
 
 const DELIVERY_MS = 15_000
 /** How often the daemon tries to reopen its state database after it had to fall back to memory. */
@@ -75,12 +75,12 @@ export class Daemon {
    * Restores a service in the background, and returns the run ID. Fails with `locked` if the service is busy or a
    * deployment has paused the daemon.
    */
-  restore(service: ServiceSettings, order: RestoreOrder, signal: AbortSignal): Result<string, Failure> {
+  restore(service: ServiceSettings, order: RestoreJob, signal: AbortSignal): Result<string, Failure> {
     return this.runs.restore(service, order).map((planned) => this.follow(planned, signal))
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    this.inBackground('resume', async () => this.begin(this.runs.left(true), signal))
+    this.inBackground('resume', async () => this.begin(this.runs.unfinished(true), signal))
     while (!signal.aborted) {
       const {health} = this.autopilot
       const reload = new AbortController()
@@ -106,7 +106,7 @@ export class Daemon {
       await this.attempt('settings', async () => (next = await this.changed()))
     }
 
-    this.autopilot.change(next)
+    this.autopilot.reload(next)
     this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
     for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
   }
@@ -122,11 +122,11 @@ export class Daemon {
       this.scheduled(current, signal),
       this.every(DELIVERY_MS, current, () => this.outbox.deliver()),
       this.every(RECONNECT_MS, current, () => this.outage.check()),
-      this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.anew(), primaryTargets(settings))),
+      this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
       ...(settings.copies.length === 0
         ? []
         : [
-            this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.anew(), allCopyTargets(this.autopilot))),
+            this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), allCopyTargets(this.autopilot))),
             this.every(COPY_MS, current, async () => this.begin(this.runs.copies(SCAN_MS), signal)),
           ]),
       ...(settings.monitoring.cluster ? [this.examine(current)] : []),
@@ -139,7 +139,7 @@ export class Daemon {
    * newer result has opened.
    */
   private examine(signal: AbortSignal): Promise<void> {
-    const examination = this.autopilot.part(Examination)
+    const examination = this.autopilot.part(DoctorMonitor)
     return this.every(examination.stepMs, signal, async () => {
       await examination.runDue()
       await this.outbox.deliver()
@@ -191,7 +191,7 @@ export class Daemon {
       // The second condition prevents a long pause in retries after the system clock was set back.
       if (now >= resumeAt || resumeAt > now + RESUME_MS) {
         resumeAt = now + RESUME_MS
-        await this.attempt('resume', async () => this.begin(this.runs.left(false), signal))
+        await this.attempt('resume', async () => this.begin(this.runs.unfinished(false), signal))
       }
 
       // While jobs are paused, they stay overdue. Sleep for a fixed time then, because waiting for their due time would
@@ -202,7 +202,7 @@ export class Daemon {
     }
   }
 
-  private follow(planned: AskedWork, signal: AbortSignal): string {
+  private follow(planned: RequestedWork, signal: AbortSignal): string {
     this.begin([planned], signal)
     return planned.run
   }

@@ -1,5 +1,5 @@
 import type {Autopilot} from '../autopilot.js'
-import {ask} from '../channels/post.js'
+import {sendRequest} from '../channels/post.js'
 import {isPublic} from '../settings/health-check.js'
 import {monitored} from '../settings/monitored.js'
 
@@ -26,7 +26,7 @@ export class Heartbeat {
     const {heartbeat} = this.autopilot.settings
     // Accept a self-signed certificate if the heartbeat server is on the local network.
     const trust = {isOpen: heartbeat !== undefined && !isPublic(new URL(heartbeat).hostname)}
-    const sent = heartbeat && (await ask(addressFor(heartbeat, this.isHealthy()), {method: 'GET', trust}))
+    const sent = heartbeat && (await sendRequest(heartbeatUrl(heartbeat, this.isHealthy()), {method: 'GET', trust}))
     this.autopilot.heartbeatProblem = sent && sent.isErr() ? sent.error.message : ''
   }
 
@@ -45,7 +45,7 @@ export class Heartbeat {
  * Returns the heartbeat URL that signals success or failure. A failure sets `status=down` for Uptime Kuma, and appends
  * `/fail` for Healthchecks.io.
  */
-export function addressFor(heartbeat: string, isHealthy: boolean): string {
+export function heartbeatUrl(heartbeat: string, isHealthy: boolean): string {
   if (isHealthy) return heartbeat
   const url = new URL(heartbeat)
   if (url.searchParams.has('status')) url.searchParams.set('status', 'down')

@@ -11,7 +11,7 @@ import type {RunKind} from '../state/state.js'
 
 /** Creates a fresh runner for each kind of run, so that a new run uses no cached data from an earlier run. */
 export function runsOf(autopilot: Autopilot) {
-  const now = autopilot.anew()
+  const now = autopilot.fresh()
   return {
     backup: now.part(BackupRuns),
     copy: now.part(CopyRuns),
@@ -38,7 +38,7 @@ export const PARALLEL: Readonly<Record<keyof Runs, number>> = {
 }
 
 /** The kinds of runs that users can request. A function selects the default services for a request that names none. */
-export const ASKED = {
+export const REQUESTABLE = {
   backup: (service: ServiceSettings) => service.backup,
   update: (service: ServiceSettings) => service.update !== undefined,
   'restore-test': undefined,
@@ -46,7 +46,7 @@ export const ASKED = {
   start: undefined,
   stop: undefined,
 }
-export const isAsked = (kind: string): kind is keyof typeof ASKED => Object.hasOwn(ASKED, kind)
+export const isRequestable = (kind: string): kind is keyof typeof REQUESTABLE => Object.hasOwn(REQUESTABLE, kind)
 
 /**
  * The kinds of runs that the daemon resumes after an interruption. The user must resume the others: a late rollback
@@ -54,5 +54,5 @@ export const isAsked = (kind: string): kind is keyof typeof ASKED => Object.hasO
  * surprise.
  */
 const RESUMABLE = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
-export const isContinued = (kind: RunKind): kind is (typeof RESUMABLE)[number] =>
+export const isResumableKind = (kind: RunKind): kind is (typeof RESUMABLE)[number] =>
   (RESUMABLE as readonly string[]).includes(kind)

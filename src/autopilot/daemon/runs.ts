@@ -5,13 +5,13 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../autopilot.js'
 import {storeExport} from '../jobs/export.js'
-import type {RestoreOrder} from '../jobs/restore.js'
+import type {RestoreJob} from '../jobs/restore.js'
 import {refreshTargets} from '../jobs/scrub.js'
 import {Outbox} from '../channels/outbox.js'
 import type {RunResult} from '../runs/service-runs.js'
 import {checkNotPaused} from '../state/pause.js'
 import type {Run, Step} from '../state/state.js'
-import {ASKED, isAsked, isContinued, PARALLEL, runsOf, type Runs} from './kinds.js'
+import {REQUESTABLE, isRequestable, isResumableKind, PARALLEL, runsOf, type Runs} from './kinds.js'
 import {weeklySummary} from './summary.js'
 
 /** A job that the daemon runs on a schedule. */
@@ -31,7 +31,7 @@ export interface Work {
 }
 
 /** A run that a user has requested through the dashboard or the API. */
-export interface AskedWork extends Work {
+export interface RequestedWork extends Work {
   readonly run: string
 }
 
@@ -83,7 +83,7 @@ export class DaemonRuns {
           const run = backedUp.length > 0 ? this.runs().backup.plan(backedUp, true) : undefined
           return async (signal) => {
             if (run !== undefined) await this.carryOut('backup', run, signal)
-            await refreshTargets(this.autopilot.anew(), [])
+            await refreshTargets(this.autopilot.fresh(), [])
             await this.exportCluster(signal)
           }
         },
@@ -145,14 +145,14 @@ export class DaemonRuns {
    * service, `refused` if no service qualifies, and `locked` if the service is busy or the daemon is paused.
    * @param names the services to run on; if empty, all services with backups or updates enabled
    */
-  plan(kind: string, names: readonly string[]): Result<AskedWork, Failure> {
-    if (!isAsked(kind))
-      return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(ASKED).join(', ')}`})
+  plan(kind: string, names: readonly string[]): Result<RequestedWork, Failure> {
+    if (!isRequestable(kind))
+      return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(REQUESTABLE).join(', ')}`})
     const {services} = this.autopilot.settings
     const unknown = names.find((name) => !services.some((service) => service.name === name))
     if (unknown !== undefined) return fail('not-found', `service "${unknown}" not found`)
     const chosen = services.filter((service) =>
-      names.length > 0 ? names.includes(service.name) : ASKED[kind]?.(service) === true,
+      names.length > 0 ? names.includes(service.name) : REQUESTABLE[kind]?.(service) === true,
     )
     if (chosen.length === 0)
       return fail('refused', `cannot start the ${kind}: no service was named, and none has it enabled`)
@@ -162,7 +162,7 @@ export class DaemonRuns {
   /**
    * Records a restore that a user has requested. Fails with `locked` if the service is busy or the daemon is paused.
    */
-  restore(service: ServiceSettings, order: RestoreOrder): Result<AskedWork, Failure> {
+  restore(service: ServiceSettings, order: RestoreJob): Result<RequestedWork, Failure> {
     const {restore} = this.runs()
     const begun = restore.begun(service, order)
     const same = begun !== undefined && this.autopilot.state.activeRuns().has(begun) ? begun : undefined
@@ -178,10 +178,10 @@ export class DaemonRuns {
     services: readonly ServiceSettings[],
     same: string | undefined,
     plan: () => string,
-  ): Result<AskedWork, Failure> {
+  ): Result<RequestedWork, Failure> {
     if (same !== undefined) return ok({name: kind, run: same, work: async () => {}})
     const [first] = services
-    const free = first !== undefined && services.length === 1 ? this.autopilot.state.free(first.name) : ok()
+    const free = first !== undefined && services.length === 1 ? this.autopilot.state.checkUnlocked(first.name) : ok()
     return this.checkNotPaused()
       .andThen(() => free)
       .map(() => {
@@ -236,7 +236,7 @@ export class DaemonRuns {
    * Returns the unfinished runs that the daemon should resume: runs of crashed processes, and runs with missed steps.
    * @param isStart true when the daemon starts, to also resume runs that were interrupted on purpose
    */
-  left(isStart: boolean): Work[] {
+  unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
     // Ignore the pause at startup, because `autopilot deploy` restarts the daemon while it is paused.
     if (!isStart && this.checkNotPaused().isErr()) return []
@@ -257,7 +257,7 @@ export class DaemonRuns {
       .reverse()
       .sort((a, b) => isLater(a) - isLater(b))
       .flatMap(({id, kind}) =>
-        isContinued(kind) ? [{name: kind, work: (signal: AbortSignal) => this.carryOut(kind, id, signal)}] : [],
+        isResumableKind(kind) ? [{name: kind, work: (signal: AbortSignal) => this.carryOut(kind, id, signal)}] : [],
       )
   }
 
@@ -307,7 +307,7 @@ export class DaemonRuns {
   }
 
   private async exportCluster(signal: AbortSignal): Promise<void> {
-    const autopilot = this.autopilot.anew()
+    const autopilot = this.autopilot.fresh()
     const {clusterExport} = autopilot.settings
     if (clusterExport === undefined || signal.aborted) return
     if (this.checkNotPaused().isErr()) return
@@ -323,7 +323,7 @@ export class DaemonRuns {
       if (signal.aborted) return
       const found = await update.check(service)
       if (found.isErr()) this.log(`update --check ${service.name}: ${found.error.message}`)
-      if (!state.updating().has(service.name)) await update.tidy(service)
+      if (!state.updating().has(service.name)) await update.pruneRollbackPoints(service)
     }
   }
 }

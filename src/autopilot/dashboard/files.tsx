@@ -33,7 +33,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
   }
 
   app.get('/services/:name/files', async (c) => {
-    const fresh = autopilot.anew()
+    const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
     const {backup, service} = found.value
@@ -45,7 +45,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
   })
 
   app.get('/services/:name/download', async (c) => {
-    const fresh = autopilot.anew()
+    const fresh = autopilot.fresh()
     const prepared = await chosen(c, fresh).andThen(({backup, service}) =>
       download(fresh, service, backup, c.req.query('path') ?? ''),
     )

@@ -4,7 +4,7 @@ import {err, ok, okAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure} from '../../domain/failure.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
-import {parsed} from '../programs/docker/containers.js'
+import {parseDockerJson} from '../programs/docker/containers.js'
 import {isWithin} from '../programs/paths.js'
 import {failureOfProgram} from '../programs/program.js'
 import {Shell, watchOutput} from './shell.js'
@@ -65,7 +65,7 @@ interface Mount {
 export function writableMounts(host: Shell): Async<Mount[]> {
   return host
     .run(RUNNING)
-    .andThen((text) => parsed(`[${text.trim().split('\n').join(',')}]`, runningSchema))
+    .andThen((text) => parseDockerJson(`[${text.trim().split('\n').join(',')}]`, runningSchema))
     .map((containers) =>
       containers.flatMap(({mounts, ...container}) =>
         (mounts ?? []).filter(({RW, Source}) => RW && Source.startsWith('/')).map((mount) => ({container, ...mount})),
@@ -112,7 +112,7 @@ export function containerShell(host: Shell, id: string, user: string, dataPath: 
   return new Shell(host.programs, host.host, dataPath, ['docker', 'exec', '--interactive', `--user=${user}`, id])
 }
 
-export interface Scratch {
+export interface TemporaryContainer {
   /**
    * Identifies the container. A new container replaces one with the same key, so that a repeated step cleans up after a
    * killed one.
@@ -130,7 +130,11 @@ export interface Scratch {
  * root user has any privileges, and only over the mounted files. Fails with `task-failed` if the container does not
  * start, or with the failure of `use`.
  */
-export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id: string) => Async<T>): Async<T> {
+export function withScratchContainer<T>(
+  scratch: TemporaryContainer,
+  host: Shell,
+  use: (id: string) => Async<T>,
+): Async<T> {
   const {image, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
   const name = scratchName(key)
   const options = [
@@ -158,7 +162,7 @@ export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id:
       return err(failureOfProgram(program, await running.ended) ?? failure('task-failed', `${image} has no shell`))
     async function remove(): Promise<void> {
       running.process.stdin.end()
-      await removeScratchContainer(key, host.lasting())
+      await removeScratchContainer(key, host.uninterruptible())
       await running.ended
     }
 

@@ -6,7 +6,7 @@ import {DISPLACED_FOLDER} from '../catalog/metadata.js'
 import type {Async, FileTree} from '../catalog/payload.js'
 import {isWithin, query, tagged} from '../programs/paths.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
-import {exactly, isListed, listingProgram} from '../programs/tar.js'
+import {literalPattern, isListed, listingProgram} from '../programs/tar.js'
 import type {DeclaredDatabase} from '../settings/database.js'
 import type {Database} from './engine.js'
 import {ENGINES} from './list.js'
@@ -69,7 +69,7 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
   return safeTry(async function* () {
     // Wildcards match differently in find, so only plain paths are skipped here. tar applies the patterns afterwards.
     const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
-    const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', exactly(path)])]
+    const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', literalPattern(path)])]
     const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
     const unseen = knownFiles.filter((file) => !records.includes(`sqlite ${file}`))

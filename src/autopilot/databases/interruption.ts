@@ -70,7 +70,7 @@ read -r line && echo held
 ${resume} >/dev/null`
 
   async function run(): Promise<Result<T, Failure>> {
-    const running = programs.lasting().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
+    const running = programs.uninterruptible().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
     const ended = programs.finish(running.ended)
     const output = watchOutput(running, 'interrupted')
     let result: Result<T, Failure> | undefined

@@ -33,7 +33,7 @@ const FIND_IMAGE = `id_of() { docker image inspect --format '{{.Id}}' -- "$1" 2>
 id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
 
 /** A dump that is ready to be loaded on a host. */
-export interface Load {
+export interface DumpToLoad {
   readonly dump: StoredDump
   /** The folder with the files of the dump. */
   readonly folder: string
@@ -63,7 +63,7 @@ export function imageFor(
  * Creates a data directory from a dump, owned by the server's original user. The directory must be missing or empty.
  * Fails like `Dumper.load` and `Shell.run`.
  */
-export function loadInto(load: Load, directory: string, host: Shell): Async<string> {
+export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<string> {
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
@@ -81,7 +81,7 @@ export function loadInto(load: Load, directory: string, host: Shell): Async<stri
  * Loads a dump into an empty data directory.
  * @param key identifies the temporary container
  */
-function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: string, host: Shell): Async<string> {
+function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key: string, host: Shell): Async<string> {
   const {container, user = NOBODY} = dump
   return safeTry(async function* () {
     if (image === undefined) {
@@ -104,7 +104,7 @@ function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: stri
  * Loads a dump with the programs of the host, and throws the result away. A dump can run any command, so this needs root, in order to
  * run it as `nobody` and without a network. Fails with `not-supported` otherwise.
  */
-export function loadAsNobody({dump, folder}: Load, host: Shell): Async<string> {
+export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<string> {
   return safeTry(async function* () {
     if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
       return fail('not-supported', 'without a container, only root can isolate a temporary database server')
@@ -112,7 +112,7 @@ export function loadAsNobody({dump, folder}: Load, host: Shell): Async<string> {
     const loaded = host
       .run(CHANGE_OWNER, {args: [NOBODY, directory]})
       .andThen(() => loadAndCompare(dump, folder, userShell(host, NOBODY, directory, ['unshare', '--net'])))
-    const lasting = new Shell(host.programs.lasting(), host.host, undefined)
+    const lasting = new Shell(host.programs.uninterruptible(), host.host, undefined)
     return withCleanup(loaded, async () => lasting.run('rm -rf -- "$1"', {args: [directory]}))
   })
 }

@@ -10,7 +10,7 @@ import {removeScratchContainer} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
-import {compareRows, imageFor, loadAsNobody, loadInto, type Load} from './load.js'
+import {compareRows, imageFor, loadAsNobody, loadInto, type DumpToLoad} from './load.js'
 import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 
@@ -61,11 +61,11 @@ export function prepareDatabases(
   programs: Programs,
 ): Async<() => Async<LoadedDatabases>> {
   const host = new Shell(programs, metadata.host, undefined)
-  const prepare = (dump: StoredDump): Async<Load> =>
+  const prepare = (dump: StoredDump): Async<DumpToLoad> =>
     prepareLoad(dump, metadata.folder, targets, host).mapErr((failed) => about(dump, failed))
   return safeTry(async function* () {
     const {dumps} = yield* readManifest(metadata.folder, host)
-    const loads: {readonly dump: StoredDump; readonly load?: Load; readonly directory: string}[] = []
+    const loads: {readonly dump: StoredDump; readonly load?: DumpToLoad; readonly directory: string}[] = []
     const warnings: string[] = []
     for (const dump of dumps) {
       const directory = dump.path === undefined ? undefined : targets.pathOf(dump.path)
@@ -193,7 +193,7 @@ function prepareLoad(
   metadata: string,
   {imageOf = (id) => id}: Pick<DatabaseTargets, 'imageOf'>,
   host: Shell,
-): Async<Load> {
+): Async<DumpToLoad> {
   const named = dump.container === undefined ? '' : imageOf(dump.container.image)
   return (typeof named === 'string' ? okAsync(named) : named())
     .andThen((id) => imageFor(dump, () => id, host))

@@ -41,8 +41,8 @@ export class Shell {
   }
 
   /** Returns a shell whose scripts also run after an interruption, for cleaning up. */
-  lasting(): Shell {
-    return new Shell(this.programs.lasting(), this.host, this.dataPath, this.prefix)
+  uninterruptible(): Shell {
+    return new Shell(this.programs.uninterruptible(), this.host, this.dataPath, this.prefix)
   }
 
   /** Returns a shell on the same host, outside of any container. */

@@ -7,7 +7,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {DestinationSettings} from '../settings/settings.js'
-import {doesAnswer, unmounted} from '../state/backup-folder.js'
+import {isFolderResponsive, unmounted} from '../state/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 
 /** The file that identifies a backup folder. If the folder's disk is not mounted, the marker is missing. */
@@ -35,7 +35,7 @@ type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
 
 /**
  * Checks that a folder responds, and that it is on a disk that the destination has used or adopted. Fails with `unreachable`, or
- * with `refused` and the reason `folder-away`, if it is not; `isAway` recognizes both.
+ * with `refused` and the reason `folder-away`, if it is not; `isUnreachableFailure` recognizes both.
  * @param create create the folder and its marker on first use; ignored if `folderUse` is `read`
  */
 export function openMarkedFolder(
@@ -101,7 +101,7 @@ class FolderProbes {
   readonly #answers = new Map<string, Promise<boolean>>()
 
   async probe(root: string): Promise<Result<void, Failure>> {
-    const answer = this.#answers.get(root) ?? doesAnswer(root, RESPONSE_TIMEOUT_MS)
+    const answer = this.#answers.get(root) ?? isFolderResponsive(root, RESPONSE_TIMEOUT_MS)
     this.#answers.set(root, answer)
     return (await answer) ? ok() : err(unreachable(root))
   }

@@ -4,12 +4,12 @@ import {drillReport, isManual, stepNames, type Drill, type DrillReport} from '..
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Step} from '../state/state.js'
-import {limitOf, RestoreTests, type RestoreTestResult} from '../restore-tests/runs.js'
+import {testLimitation, RestoreTests, type RestoreTestResult} from '../restore-tests/runs.js'
 import {Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
 
 export interface DrillOptions extends RunOptions {
   /** Asks the user to carry out a manual drill step. */
-  ask(task: string): Promise<Result<ManualStep, Failure>>
+  promptManualStep(task: string): Promise<Result<ManualStep, Failure>>
 }
 
 export interface ManualStep {
@@ -85,7 +85,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
   protected async work(
     run: string,
     {name}: Target,
-    {ask, ...options}: DrillOptions,
+    {promptManualStep: ask, ...options}: DrillOptions,
     before: Step,
   ): Promise<Result<Practised, Failure>> {
     const drill = plannedDrill(before)
@@ -104,7 +104,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
       return fail('not-found', `service ${name} is no longer in ${this.autopilot.settings.file}`)
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
       ...tested,
-      ...defined({finding: limitOf(tested)}),
+      ...defined({finding: testLimitation(tested)}),
       drill,
     }))
   }

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {ASSUMED_CHANGE, placesOf, replacedByShare, type StorageNeed} from '../catalog/forecast.js'
+import {ASSUMED_CHANGE, schedulePositions, replacedByShare, type StorageNeed} from '../catalog/forecast.js'
 import {runIn} from '../../domain/backup/autopilot-mark.js'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
@@ -40,7 +40,7 @@ export class GuestSizes extends Service {
     const times = backups.flatMap(({notes, time}) => (runIn(notes, service.name) === undefined ? [] : Date.parse(time)))
     // Ignore backups on a Proxmox Backup Server, because it reports the size of the disks instead of the space used.
     const archives = backups.filter(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
-    const places = placesOf(
+    const places = schedulePositions(
       archives.map(({time}) => Date.parse(time)),
       intervalMs,
     )
@@ -51,7 +51,7 @@ export class GuestSizes extends Service {
     const distance = places.at(-1) ?? 0
     const growth = distance === 0 ? 0 : (archiveBytes - (first ?? archiveBytes)) / distance
     // Count only the autopilot's own backups to find how many schedule intervals have passed since the first one.
-    const place = Math.max(0, placesOf(times, intervalMs).at(-1) ?? 0)
+    const place = Math.max(0, schedulePositions(times, intervalMs).at(-1) ?? 0)
     return ok({
       node: guest.value.node,
       times,

@@ -7,10 +7,10 @@ import {pipeline} from 'node:stream/promises'
 import {ok, safeTry} from 'neverthrow'
 import {parseSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../autopilot.js'
-import type {Present} from '../catalog/forecast.js'
+import type {CurrentData} from '../catalog/forecast.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
 import type {Sample, Survey} from '../catalog/source.js'
-import {availableCompression, compressed, packerOf} from '../destinations/archive-folder/packing.js'
+import {availableCompression, compressed, compressorOf} from '../destinations/archive-folder/packing.js'
 import type {Programs} from '../programs/program.js'
 
 const MIB = 2 ** 20
@@ -30,11 +30,14 @@ const STORED = /^Would add .*\(([\d.]+ \w+) stored\)/m
  * Measures how well a sample of a service's data compresses in an archive and in restic. If restic is not installed,
  * both ratios are equal. Fails with the source's failure if the files cannot be read.
  */
-export function measureRatios({programs, settings}: Autopilot, survey: Survey): Async<Present['ratios']> {
+export function measureRatios({programs, settings}: Autopilot, survey: Survey): Async<CurrentData['ratios']> {
   return safeTry(async function* () {
     if (survey.sizeBytes === 0) return ok(undefined)
     const sample = survey.sample(SAMPLE_BYTES)
-    const packer = packerOf({...settings.backup, compression: await availableCompression(settings.backup, programs)})
+    const packer = compressorOf({
+      ...settings.backup,
+      compression: await availableCompression(settings.backup, programs),
+    })
     let storedBytes = 0
     const readBytes = yield* sample.read(async (tar) => {
       for await (const chunk of compressed(tar, packer, programs)) storedBytes += chunk.length

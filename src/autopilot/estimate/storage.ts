@@ -13,7 +13,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {isInCluster, PRIMARY, primaryTarget} from '../settings/target.js'
 import {GuestSizes} from './guests.js'
 import {METHODS, recommend, type Methods, type Recommendation} from './recommendation.js'
-import {lackText, roomOn, type BackupPlace, type StorageRoom} from './room.js'
+import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
 import {measureRatios} from './sample.js'
 
 export interface ServiceEstimate extends Methods {
@@ -25,7 +25,7 @@ export interface ServiceEstimate extends Methods {
   readonly backups: {readonly now: number; readonly full: number}
   readonly changes: ChangeBasis
   /** The storage and node that receive the backups. Only set for guests. */
-  readonly place?: BackupPlace
+  readonly place?: GuestBackupStorage
 }
 
 /** The estimated storage space for the backups of all services. */
@@ -33,7 +33,7 @@ export interface StorageEstimate {
   readonly results: readonly TargetResult<ServiceEstimate>[]
   readonly total: Methods
   /** Needed and available space on each Proxmox storage that holds guest backups. */
-  readonly rooms: readonly StorageRoom[]
+  readonly rooms: readonly StorageCapacity[]
   /** Space forecasts for the backup folders and restic repositories. Absent if there are none. */
   readonly destinations?: readonly DestinationForecast[]
   readonly recommendation?: Recommendation
@@ -79,7 +79,7 @@ export class StorageEstimates {
       backend,
       server && 'pbs',
     ])
-    const shortages = rooms.flatMap((capacity) => (capacity.missingBytes === undefined ? [] : lackText(capacity)))
+    const shortages = rooms.flatMap((capacity) => (capacity.missingBytes === undefined ? [] : shortageText(capacity)))
     const texts = [...shortages, ...(advice === undefined ? [] : [advice.text])]
     return {
       results,
@@ -90,11 +90,11 @@ export class StorageEstimates {
     }
   }
 
-  async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageRoom[]> {
+  async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {
     if (!estimates.some(({place}) => place !== undefined)) return []
     const resources = (await this.autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
     return resources.match(
-      ({storages}) => roomOn(storages, estimates),
+      ({storages}) => storageCapacities(storages, estimates),
       () => [],
     )
   }

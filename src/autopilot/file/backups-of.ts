@@ -6,7 +6,7 @@ import {parseSize} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../catalog/read-back.js'
 import type {BackupSettings, DestinationSettings} from '../settings/settings.js'
-import {secretOf, variablesOf, type Reading} from './reading.js'
+import {secretOf, variablesOf, type ConfigContext} from './reading.js'
 import type {RawBackup, RawCopy} from './schema.js'
 
 const DEFAULT_SCHEDULE = '03:30'
@@ -17,7 +17,7 @@ const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
  */
 const MIN_KEPT = 3
 
-export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
+export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings {
   const {direct_storage: direct, proxmox_backup_server: server} = raw
   const enabled = <T extends {readonly enabled?: boolean | undefined}>(part: T | undefined): T | undefined =>
     part?.enabled === false ? undefined : part
@@ -57,7 +57,7 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
 const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
 
 /** Returns the copy destinations from `backup.copies`, `backup.destinations` and the sync jobs. */
-export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[] {
+export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
   const {copies = [], destinations = []} = raw
   const others = destinations.map(({name, path, type, ...settings}, at): RawCopy => ({
     name: name ?? (destinations.findIndex((other) => other.type === type) === at ? type : `${type}-${at + 1}`),
@@ -105,7 +105,7 @@ const SYNC_KEYS = /^(?:name|place|schedule|target_datastore|target_server)$/
 const RESTIC_KEYS = /^(?:repository|environment_file)/
 
 /** Returns the keys of `backup` that have no effect because of other settings, each with the reason. */
-export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
+export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
   const syncJobKeys = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
     Object.keys(job)

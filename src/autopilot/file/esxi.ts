@@ -7,7 +7,7 @@ import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import type {Problem} from '../../config/problem.js'
 import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from '../settings/esxi.js'
 import {SECRET_SOURCES, secretKeys, text} from '../settings/fields.js'
-import {secretOf, type Reading} from './reading.js'
+import {secretOf, type ConfigContext} from './reading.js'
 
 export const esxiHostSchema = z.strictObject({
   name: described(
@@ -39,7 +39,7 @@ interface RawVm {
   readonly restore_datastore?: string
 }
 
-export function esxiHostOf(raw: RawEsxiHost, reading: Reading): EsxiHost {
+export function esxiHostOf(raw: RawEsxiHost, reading: ConfigContext): EsxiHost {
   const {address, fingerprint, name, user = 'root'} = raw
   const password =
     secretOf(raw, 'password', reading) ??

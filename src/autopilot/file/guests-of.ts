@@ -18,7 +18,7 @@ export function guestServices(
   {except, guests}: Pick<RawCommon, 'except' | 'guests'>,
 ): {readonly listed: ReadonlyMap<string, KnownGuest>; readonly unlisted: readonly KnownGuest[]} {
   if (guests === undefined) return {listed: new Map(), unlisted: []}
-  const isLeftOut = leftOut(except)
+  const isLeftOut = exceptMatcher(except)
   const listed = listedGuests(known, services)
   const covered = new Set(listed.values())
   const isCovered = (guest: KnownGuest): boolean =>
@@ -26,7 +26,7 @@ export function guestServices(
   return {listed, unlisted: known.filter((guest) => !isLeftOut(guest) && !isCovered(guest))}
 }
 
-export function leftOut(except: RawCommon['except'] = []): (guest: SelectedGuest) => boolean {
+export function exceptMatcher(except: RawCommon['except'] = []): (guest: SelectedGuest) => boolean {
   return parseExcept(except.map(String)).unwrapOr(() => false)
 }
 
@@ -51,7 +51,7 @@ export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): R
 }
 
 /** Returns the service settings that come from the cluster: the guest's new name, or the fact that it was deleted. */
-export function knownOf(
+export function guestOverrides(
   name: string,
   guests: readonly KnownGuest[],
 ): Pick<ServiceSettings, 'guestName' | 'isGone'> | undefined {

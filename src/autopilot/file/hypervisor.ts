@@ -6,7 +6,7 @@ import type {RawCommon, RawHypervisor} from './schema.js'
 export type LongForm = Omit<RawCommon, 'hypervisor' | 'hypervisor_host'> & {readonly hypervisor?: RawHypervisor}
 
 /** Expands the config shorthands `hypervisor: proxmox` and `hypervisor_host` to a full `hypervisor` section. */
-export function withLongForm({hypervisor, hypervisor_host: host, ...others}: RawCommon): LongForm {
+export function expandHypervisor({hypervisor, hypervisor_host: host, ...others}: RawCommon): LongForm {
   if (hypervisor === undefined && host === undefined) return others
   return {...others, hypervisor: {...(typeof hypervisor === 'object' && hypervisor), ...defined({host})}}
 }

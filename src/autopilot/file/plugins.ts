@@ -9,12 +9,12 @@ import {changedSinceApproval} from '../../config/approved-copy.js'
 import {guardFile, guardFolder} from '../../config/file-guard.js'
 import {problemsFailure, type Problem} from '../../config/problem.js'
 import type {Plugin} from '../programs/plugin.js'
-import type {Reading} from './reading.js'
+import type {ConfigContext} from './reading.js'
 
 const FOLDER = 'plugins.d'
 const HOUR_MS = 3_600_000
 
-type Project = Pick<Reading, 'approved' | 'file' | 'uid'>
+type Project = Pick<ConfigContext, 'approved' | 'file' | 'uid'>
 
 interface RawPlugin {
   readonly plugin?: string | undefined

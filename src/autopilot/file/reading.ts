@@ -8,7 +8,7 @@ import {absolute, sourceOf, type Folders} from '../../config/format/settings-of.
 import type {ApprovedProject} from '../../domain/access/approved-project.js'
 import type {ReadSecret} from '../settings/settings.js'
 
-export interface Reading extends SecretEnvironment, Folders {
+export interface ConfigContext extends SecretEnvironment, Folders {
   readonly timeZone: string
   readonly approved?: ApprovedProject | undefined
   /** Environment variables for the commands that print a secret, such as `password_command`. */
@@ -19,7 +19,7 @@ export interface Reading extends SecretEnvironment, Folders {
  * Returns a function that reads a secret, which is given by one of the keys `password`, `password_command`, `password_file` and
  * `password_env`.
  */
-export function secretOf(raw: object, name: string, reading: Reading): ReadSecret | undefined {
+export function secretOf(raw: object, name: string, reading: ConfigContext): ReadSecret | undefined {
   const fields = raw as Readonly<Record<string, string[] | string | undefined>>
   const text = (key: string): string | undefined => fields[key] as string | undefined
   const source = sourceOf(
@@ -43,7 +43,10 @@ const isRelative = (name: string, value: string): boolean =>
  * Returns a function that reads an environment file with one `NAME=value` per line. Relative paths in the values are
  * resolved against the folder of that file.
  */
-export function variablesOf(file: string, reading: Reading): () => Result<Readonly<Record<string, string>>, Failure> {
+export function variablesOf(
+  file: string,
+  reading: ConfigContext,
+): () => Result<Readonly<Record<string, string>>, Failure> {
   const at = absolute(file, reading)
   return () =>
     readSecretFile(at, reading.uid).map((bytes) => {

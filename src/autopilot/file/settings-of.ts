@@ -24,11 +24,11 @@ import type {UpdateSettings} from '../settings/update.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {defined} from '../../domain/defined.js'
 import {parseDuration} from '../../domain/time/duration.js'
-import {wordsOf} from '../settings/fields.js'
-import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
-import {withLongForm, type LongForm} from './hypervisor.js'
+import {commandArguments} from '../settings/fields.js'
+import {backupOf, copiesOf, syncCommands, ineffectiveBackupKeys} from './backups-of.js'
+import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {esxiHostOf, esxiVmOf} from './esxi.js'
-import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
+import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guests-of.js'
 import {platformOf} from './platforms.js'
 import {pluginOf} from './plugins.js'
 import type {
@@ -44,7 +44,7 @@ import type {
 import {secretCommandEnvironment} from '../programs/environment.js'
 import type {RawDatabase} from '../services/paths.js'
 import type {DeclaredDatabase} from '../settings/database.js'
-import {secretOf, type Reading} from './reading.js'
+import {secretOf, type ConfigContext} from './reading.js'
 import {hostOf, type RemoteHost} from '../programs/program.js'
 import {secretsOf, type Plugin} from '../programs/plugin.js'
 
@@ -65,10 +65,10 @@ const DEFAULT_UPLINK = ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443']
 export function autopilotSettings(
   {global, ...top}: RawAutopilot,
   more: readonly RawService[],
-  given: Reading,
+  given: ConfigContext,
   known: readonly KnownGuest[] = [],
 ): AutopilotSettings {
-  const raw = withLongForm({...global, ...top})
+  const raw = expandHypervisor({...global, ...top})
   const reading = {...given, commandEnv: secretCommandEnvironment(given.env, raw.environment)}
   const {hypervisor, monitoring, updates} = raw
   const esxiHosts = raw.esxi_hosts?.map((host) => esxiHostOf(host, reading))
@@ -87,7 +87,7 @@ export function autopilotSettings(
     .filter((service) => service.enabled !== false)
     .map((service) => ({
       ...serviceOf(service, raw.backup, reading),
-      ...knownOf(service.name, guests.unlisted),
+      ...guestOverrides(service.name, guests.unlisted),
       ...defined({platform: platformOf(service, services)}),
     }))
   const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
@@ -128,7 +128,7 @@ export function autopilotSettings(
     ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),
     cooldownMs: durationMs(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
     channels: named(raw.notifications ?? []).map(([name, channel]) => channelOf(name, channel, reading)),
-    ...(raw.guests !== undefined && {guests: {listed, isLeftOut: leftOut(raw.except)}}),
+    ...(raw.guests !== undefined && {guests: {listed, isLeftOut: exceptMatcher(raw.except)}}),
     services: enabled,
     skipped: listed.filter((_, index) => own[index]?.enabled === false),
     drills: drillsOf(raw.drills, services, enabled),
@@ -194,7 +194,7 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   return [
     ...IGNORED_KEYS,
     ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key requires hypervisor.host'] as const),
-    ...uselessKeys(raw.backup),
+    ...ineffectiveBackupKeys(raw.backup),
     ...(raw.guests === undefined ? [['except', 'this key requires guests: all'] as const] : []),
   ].flatMap(([path, reason]) => {
     const value = path
@@ -229,7 +229,10 @@ function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string
   ]
 }
 
-function loginOf({cluster, host, username, ...raw}: RawHypervisor, reading: Reading): HypervisorLogin | undefined {
+function loginOf(
+  {cluster, host, username, ...raw}: RawHypervisor,
+  reading: ConfigContext,
+): HypervisorLogin | undefined {
   const nodes = [...(cluster?.nodes ?? [])].sort((a, b) => (a.priority ?? 0) - (b.priority ?? 0))
   const endpoints = [...new Set([...(host === undefined ? [] : [host]), ...nodes.map((node) => node.host)])]
   return endpoints.length === 0
@@ -240,7 +243,7 @@ function loginOf({cluster, host, username, ...raw}: RawHypervisor, reading: Read
 function monitoringOf(
   raw: RawMonitoring = {},
   services: readonly RawService[],
-  reading: Reading,
+  reading: ConfigContext,
 ): Omit<MonitoringSettings, 'cluster'> {
   const timeoutMs = durationMs(raw.timeout, DEFAULT_TIMEOUT_MS)
   const enabled = services
@@ -279,7 +282,7 @@ function durationMs(duration: string | undefined, otherwise: number): number {
   return parseDuration(duration ?? '').unwrapOr(otherwise)
 }
 
-function checksOf(raw: RawService, timeoutMs: number, reading: Reading): ServiceChecks {
+function checksOf(raw: RawService, timeoutMs: number, reading: ConfigContext): ServiceChecks {
   const {depends_on: dependsOn = [], external_url: url, health_checks: checks, name, type} = raw
   const kind = kindOf(raw)
   const own = kind.read?.(raw) ?? {}
@@ -304,7 +307,7 @@ function checkOf(
     readonly host: RemoteHost | undefined
     readonly timeoutMs: number
     readonly service: RawService
-    readonly reading: Reading
+    readonly reading: ConfigContext
   },
 ): HealthCheck {
   const {reading, service} = defaults
@@ -318,17 +321,17 @@ function checkOf(
   return {type: kind.type, timeoutMs, ...(own ?? settings)}
 }
 
-function ownPlugin(raw: RawService, reading: Reading): Plugin | undefined {
+function ownPlugin(raw: RawService, reading: ConfigContext): Plugin | undefined {
   return raw['plugin'] === undefined ? undefined : pluginOf(raw as Readonly<Record<string, unknown>>, reading)
 }
 
-function databaseOf(raw: RawDatabase, reading: Reading): DeclaredDatabase {
+function databaseOf(raw: RawDatabase, reading: ConfigContext): DeclaredDatabase {
   const {database, engine, image, path, port, server, user} = raw
   const password = secretOf(raw, 'password', reading)
   return {engine, ...defined({path: path && normalizePath(path), server, port, user, password, database, image})}
 }
 
-function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Reading): ServiceSettings {
+function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {
   const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
   const test = raw.restore_testing
   const plugin = ownPlugin(raw, reading)
@@ -425,7 +428,7 @@ function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
   }
 }
 
-function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: Reading): UpdateSettings {
+function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContext): UpdateSettings {
   const {check, command = [], host, restart = false, snapshot = true, strategy, undo} = raw
   const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)}), ...minAgesOf(raw)}
   if (strategy === 'compose' || strategy === 'unraid')
@@ -436,7 +439,7 @@ function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: Reading): Up
     ? {
         ...common,
         strategy,
-        command: wordsOf(command),
+        command: commandArguments(command),
         ...defined({check: optionalWords(check), undo: optionalWords(undo)}),
       }
     : {...common, strategy}
@@ -456,7 +459,7 @@ function named(channels: readonly RawChannel[]): [string, RawChannel][] {
 function channelOf(
   name: string,
   {name: _, on: events = ['failure', 'summary'], type, ...settings}: RawChannel,
-  reading: Reading,
+  reading: ConfigContext,
 ): Channel {
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
   // A channel that receives backup failures must also receive alerts about suspected data loss.
@@ -471,7 +474,7 @@ function channelOf(
 }
 
 function optionalWords(command: string[] | string | undefined): string[] | undefined {
-  return command === undefined ? undefined : [...wordsOf(command)]
+  return command === undefined ? undefined : [...commandArguments(command)]
 }
 
 /**

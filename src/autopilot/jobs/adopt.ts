@@ -31,7 +31,7 @@ export function adoptDestination(autopilot: Autopilot, name: string | undefined)
       })
     }
 
-    await refreshTargets(autopilot.anew(), adoptable, 0)
+    await refreshTargets(autopilot.fresh(), adoptable, 0)
     return ok({replicas: adoptable.flatMap((target) => catalog.replicas(target)).length})
   })
 }

@@ -19,7 +19,7 @@ import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
 import {reviewSpace, type DestinationForecast} from './forecast.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
 import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './maintenance.js'
-import {sharingFiles} from './overlap.js'
+import {servicesSharingFiles} from './overlap.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {reviewRestoreAccess} from './restore-access.js'
@@ -64,7 +64,7 @@ export interface BackupPreview {
  */
 export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   protected readonly kind = 'backup'
-  protected override readonly canRepeat = true
+  protected override readonly retriesMissedSteps = true
   protected override readonly alertsByAge = true
 
   /** Returns where a backup would be stored now, and which old ones would be deleted. */
@@ -102,7 +102,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     return {event: 'backup_success', text: lines.join('\n')}
   }
 
-  protected override async carryOut(
+  protected override async executeRun(
     run: string,
     services: readonly ServiceSettings[],
     options: BackupOptions,
@@ -110,7 +110,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     const {autopilot} = this
     const targets = services.map((service) => primaryTarget(autopilot.settings, service))
     const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
-    const {results} = await super.carryOut(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
+    const {results} = await super.executeRun(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
     const updated = targets.flatMap((target) => {
       const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
       return replica === undefined ? [] : {target, time: replica.receipt.time}
@@ -260,7 +260,7 @@ function withEmptyAccepted({current, opened, resolved}: FindingChanges, now: num
 }
 
 function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {
-  return [service, ...sharingFiles(service, settings.services)]
+  return [service, ...servicesSharingFiles(service, settings.services)]
     .flatMap(({name}) => state.openRestores(name))
     .find(({result}) => result?.['inPlace'] === true)
 }

@@ -38,7 +38,7 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 }
 
 /** True if the newest usable replica of a target is verified and was just seen, or its disk is disconnected as planned. */
-export function isSeen({catalog, settings, timing}: Autopilot, target: Target): boolean {
+export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
   const newest = catalog.replicas(target).find((replica) => isUsable(assess(replica)))
   return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).state === 'ok'

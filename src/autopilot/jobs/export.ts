@@ -9,7 +9,7 @@ import {targetStatus} from '../catalog/target-status.js'
 import {addressOf} from '../programs/program.js'
 import {checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
 import type {Component} from '../settings/component.js'
-import {isAway, newRunId} from '../settings/run.js'
+import {isUnreachableFailure, newRunId} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {bundleTargets, copyTargetNames, copyTargets, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 import type {ServiceResult} from './backup.js'
@@ -170,7 +170,7 @@ export function ensureBundle(
   })
     .andTee(() => state.setRootId(checkKey(target), String(timing.now())))
     .orTee((failed) => {
-      if (!isAway(failed) && !autopilot.signal.aborted)
+      if (!isUnreachableFailure(failed) && !autopilot.signal.aborted)
         state.setRootId(checkKey(target), isLostGuests(failed) ? KEPT : FAILED)
     })
 }
@@ -273,7 +273,8 @@ function review(autopilot: Autopilot, target: Target, failed: Failure | undefine
   // bundle that has them.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
-  if (!isOverdue || !autopilot.settings.monitoring.cluster || isAway(failed) || autopilot.signal.aborted) return
+  if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)
+    return
   const message = `cannot export the cluster: ${failed.message}`
   const nextStep = retryStep(target.service)
   const draft: FindingDraft = {kind: 'export-failed', subject: '', severity: 'notice', message, nextStep}

@@ -3,7 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {momentsIn} from '../../domain/time/zone.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import type {Autopilot} from '../autopilot.js'
 import {
   ALL_SERVICES,
@@ -171,7 +171,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
       message: `${count}${where}: ${damaged[0].reason}`,
       nextStep: isSuperseded
         ? `The newest ${noun} is intact. Check the disk for errors`
-        : (repairOnServer(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
+        : (serverRepairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
     })
   }
 
@@ -210,7 +210,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
-    ? `the last ${what} is from ${momentsIn(settings.timeZone)(newest.time)}`
+    ? `the last ${what} is from ${zonedTimeFormatter(settings.timeZone)(newest.time)}`
     : `there is no ${what} yet`
   return [
     {
@@ -289,7 +289,7 @@ function expireHolds(autopilot: Autopilot): void {
     else if (isReminderDue(finding, now)) {
       catalog.saveFinding({...finding, remindedAt: now})
       const held = counted(finding.holds?.length ?? 0, 'held backup')
-      const message = `${held} will expire on ${momentsIn(settings.timeZone)(expiry)}: ${finding.message}`
+      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
       autopilot.part(Outbox).queue({...reminder, title: 'held backup expires soon', severity: 'warning'})
     }
@@ -307,7 +307,7 @@ export function storeCommand({destination, service}: Target): string {
  * Returns the advice for a damaged repository that only its server can repair. Copying again would not help, because
  * the copy would reuse the damaged data.
  */
-export function repairOnServer(target: Target): string | undefined {
+export function serverRepairHint(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
   return `Only the server of ${name} can repair the repository: run restic check --read-data there, and the repairs that it suggests. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`

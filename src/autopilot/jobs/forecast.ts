@@ -5,14 +5,21 @@ import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
 import {ALL_SERVICES, type FindingScope} from '../catalog/findings.js'
-import {needOf, placesOf, storageUse, type KeepOptions, type Present, type StorageNeed} from '../catalog/forecast.js'
+import {
+  estimateStorageNeed,
+  schedulePositions,
+  storageUse,
+  type KeepOptions,
+  type CurrentData,
+  type StorageNeed,
+} from '../catalog/forecast.js'
 import {monthlyReadBack} from '../catalog/read-back.js'
 import type {FindingDraft, Receipt} from '../catalog/records.js'
 import {backupInterval} from '../catalog/schedule.js'
 import {assess} from '../catalog/verdict.js'
 import type {AutopilotSettings, DestinationSettings, ServiceSettings} from '../settings/settings.js'
 import {copyTargets, isInCluster, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
-import {doesAnswer, freeBytes} from '../state/backup-folder.js'
+import {isFolderResponsive, freeBytes} from '../state/backup-folder.js'
 import {reportFindings} from './findings.js'
 
 const MONTH_MS = 30 * DAY_MS
@@ -69,7 +76,7 @@ function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
 export function recordedNeed(
   autopilot: Autopilot,
   service: ServiceSettings,
-  present?: Present,
+  present?: CurrentData,
 ): StorageNeed | undefined {
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
@@ -81,7 +88,7 @@ export function recordedNeed(
       .flatMap(({addedBytes, run}) => (addedBytes === undefined ? [] : [[run, addedBytes] as const])),
   )
   const history = backups.map((receipt) => ({...defined({addedBytes: added.get(receipt.run)}), ...receipt}))
-  return needOf(history, present, keepOptions(autopilot))
+  return estimateStorageNeed(history, present, keepOptions(autopilot))
 }
 
 /**
@@ -171,7 +178,7 @@ function rescheduled(
 ): StorageNeed {
   return {
     ...need,
-    place: placesOf(times, intervalMs).at(-1) ?? 0,
+    place: schedulePositions(times, intervalMs).at(-1) ?? 0,
     archiveGrowth: need.archiveGrowth * intervals,
     chunkGrowth: need.chunkGrowth * intervals,
     replaced: (distance) => need.replaced(distance * intervals),
@@ -180,7 +187,7 @@ function rescheduled(
 
 /** Returns the free bytes on the disk of a folder that may not exist yet; undefined if the disk does not respond. */
 export async function freeSpace(folder: string): Promise<number | undefined> {
-  if (!(await doesAnswer(folder))) return undefined
+  if (!(await isFolderResponsive(folder))) return undefined
   const parent = path.dirname(folder)
   return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent)
 }
@@ -188,7 +195,7 @@ export async function freeSpace(folder: string): Promise<number | undefined> {
 /**
  * Returns a warning if the backups will not fit in their folder, or undefined if they will fit or the space is unknown.
  */
-export function lackOfSpace(forecast: DestinationForecast): FindingDraft | undefined {
+export function spaceWarning(forecast: DestinationForecast): FindingDraft | undefined {
   const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
   if (space?.missingBytes === undefined) return undefined
   const noun = destination === PRIMARY ? 'backups' : 'copies'
@@ -233,7 +240,7 @@ export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean)
     const isOffline = forecast.space === undefined && forecast.download === undefined
     if (!isDue || isOffline) continue
     const scope: FindingScope = {service: ALL_SERVICES, kinds: ['low-space'], ...defined({destination})}
-    const lack = lackOfSpace(forecast)
+    const lack = spaceWarning(forecast)
     reportFindings(autopilot, scope, lack === undefined ? [] : [lack])
   }
 

@@ -4,7 +4,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 import {FileStore} from '../catalog/changes/file-store.js'
 import {FileTable} from '../catalog/changes/file-table.js'
-import type {FileQuery, Written} from '../catalog/destination.js'
+import type {FileQuery, WrittenData} from '../catalog/destination.js'
 import {backupsToCompare, inspect, type Inspection, type InspectionInput} from '../catalog/inspection.js'
 import type {Async} from '../catalog/payload.js'
 import {FINDING_KINDS, type FileEntry, type Hold, type Label, type Receipt} from '../catalog/records.js'
@@ -56,7 +56,7 @@ export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   {run, time}: Label,
-  {components, value: written, warnings}: Captured<Written>,
+  {components, value: written, warnings}: Captured<WrittenData>,
 ): Async<Inspection> {
   const {catalog} = autopilot
   const earlier = earlierBackups(autopilot, service).filter((backup) => backup.run !== run)

@@ -14,7 +14,7 @@ import {scrubTarget} from './scrub.js'
 import {updateHolds} from './update-holds.js'
 
 /** A target that has just received a replica. */
-export interface Updated {
+export interface UpdatedTarget {
   readonly target: Target
   /** Time of the new replica, in ms since 1970. */
   readonly time: number
@@ -33,12 +33,12 @@ const NOTHING: Maintenance = {deleted: [], warnings: []}
  * Maintains a target right after its backup, which frees space for the next service. Pooled destinations wait for
  * `maintainPools`.
  */
-export async function maintainUnlessPooled(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
+export async function maintainUnlessPooled(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
   return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)
 }
 
 /** Scans, scrubs and prunes one target. */
-export async function maintainTarget(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
+export async function maintainTarget(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
   return (await maintain(autopilot, [updated])).get(updated.target.name) ?? NOTHING
 }
 
@@ -49,10 +49,10 @@ export async function maintainTarget(autopilot: Autopilot, updated: Updated): Pr
 export async function maintainPools(
   autopilot: Autopilot,
   run: string,
-  updated: readonly Updated[],
+  updated: readonly UpdatedTarget[],
 ): Promise<Map<string, Maintenance>> {
   const {signal, state} = autopilot
-  const pools = new Map<string, Updated[]>()
+  const pools = new Map<string, UpdatedTarget[]>()
   for (const entry of updated) {
     const {name} = entry.target.destination
     if (await isPooled(autopilot, entry.target)) pools.set(name, [...(pools.get(name) ?? []), entry])
@@ -73,19 +73,19 @@ export async function maintainPools(
  * Frees space at a full destination: the data of failed uploads, and the expired replicas of every service there. Services that
  * another step is working on are skipped. Returns the number of deleted replicas.
  */
-export async function freeUp(autopilot: Autopilot, full: Target, destination: Destination): Promise<number> {
+export async function reclaimSpace(autopilot: Autopilot, full: Target, destination: Destination): Promise<number> {
   const {catalog, drivers, settings, state} = autopilot
   if (!full.destination.prune) return 0
   await destination.reclaim?.()
 
-  const due: Updated[] = []
+  const due: UpdatedTarget[] = []
   for (const target of settings.services.flatMap((service) => (service.backup ? targetsOf(settings, service) : []))) {
     if (
       target.destination.name !== full.destination.name ||
       target.destination.isPrimary !== full.destination.isPrimary
     )
       continue
-    if (target.name !== full.name && state.free(target.name).isErr()) continue
+    if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
     const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'intact')?.receipt.time
     if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
     const other = await drivers.destination(target).unwrapOr(undefined)
@@ -120,7 +120,7 @@ export function expiredAt(
 }
 
 /** Deletes the expired replicas of one target, or of several targets at one pooled destination. Returns their IDs by the name of the target. */
-function prune(autopilot: Autopilot, updated: readonly Updated[]): Async<Map<string, string[]>> {
+function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<Map<string, string[]>> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
     // Do not prune with a temporary state database. It may lack holds, so held backups could be deleted.
@@ -159,7 +159,7 @@ function isPooled({drivers}: Autopilot, target: Target): Promise<boolean> {
  * Scans, scrubs and prunes targets. Nothing is deleted at a target unless its scan and its reads succeed, so that a damaged replica
  * never displaces an intact one.
  */
-async function maintain(autopilot: Autopilot, updated: readonly Updated[]): Promise<Map<string, Maintenance>> {
+async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Promise<Map<string, Maintenance>> {
   const targets = updated.map(({target}) => target)
   const batch = new ScanBatch(autopilot, targets)
   const failures = new Map<Target, Result<never, Failure>>()

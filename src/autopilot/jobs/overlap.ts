@@ -4,7 +4,10 @@ import {canonicalPath} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
 /** Returns the other services that share files with this one. Only the paths in the config file are compared. */
-export function sharingFiles(service: ServiceSettings, services: readonly ServiceSettings[]): ServiceSettings[] {
+export function servicesSharingFiles(
+  service: ServiceSettings,
+  services: readonly ServiceSettings[],
+): ServiceSettings[] {
   return services.filter(
     (other) =>
       other.name !== service.name && addressOf(other.host) === addressOf(service.host) && overlap(service, other),

@@ -129,13 +129,13 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     return isReported ? undefined : {event: 'backup_failed', failure: result.error}
   }
 
-  protected override async carryOut(
+  protected override async executeRun(
     run: string,
     targets: readonly Target[],
     options: StoreOptions,
   ): Promise<RunResult<CopyResult>> {
     const {autopilot} = this
-    const {results} = await super.carryOut(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
+    const {results} = await super.executeRun(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
     const updated = targets.flatMap((target) => {
       const result = results.find((candidate) => candidate.target === target.name)
       return result?.ok === true ? {target, time: Date.parse(result.value.time)} : []

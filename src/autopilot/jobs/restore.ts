@@ -5,7 +5,7 @@ import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
 import type {
   RestoreContext,
-  Restored,
+  RestoreResult,
   RestoreFailure,
   RestorePlan,
   RestoreProgress,
@@ -21,7 +21,7 @@ import type {Outcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Step} from '../state/state.js'
 import {openBackup} from './backups.js'
-import {sharingFiles} from './overlap.js'
+import {servicesSharingFiles} from './overlap.js'
 
 /** How long a restored service may need to pass its health checks. */
 const STARTUP_MS = 300_000
@@ -30,14 +30,14 @@ const CHECK_PAUSE_MS = 5000
 /**
  * A request to restore a backup. It is recorded before anything changes, so that an interrupted restore can be resumed.
  */
-export interface RestoreOrder extends RestoreTarget {
+export interface RestoreJob extends RestoreTarget {
   readonly from: Backup
   /** Set if the caller runs the health checks later. */
   readonly skipsHealthCheck?: true
 }
 
 /** A restore request as stored in its run step. Earlier versions recorded the same fields. */
-interface RecordedOrder extends RestoreOrder, RestoreProgress {
+interface RecordedOrder extends RestoreJob, RestoreProgress {
   /** True if an attempt may have overwritten some of the original data. Absent before the first attempt. */
   readonly hasBegun?: boolean
 }
@@ -45,14 +45,14 @@ interface RecordedOrder extends RestoreOrder, RestoreProgress {
 type RestoreOptions = Pick<RestoreContext, 'placeGuest'> & RunOptions
 
 /** Runs that restore services. An interrupted restore can be resumed. */
-export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
+export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   protected readonly kind = 'restore'
 
   /**
    * Checks a restore and describes it, without changing anything.
    * @param isNamed true if the user chose exactly this backup
    */
-  preview(service: ServiceSettings, order: RestoreOrder, isNamed: boolean): Async<RestorePlan> {
+  preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean): Async<RestorePlan> {
     const isResumed = this.begun(service, order) !== undefined
     const request = this.request(service, order, {isNamed, isResumed})
     const supported = order.part === undefined ? ok() : this.checkPartInPlace(service)
@@ -68,20 +68,20 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
   }
 
   /** Records and performs a restore that `preview` has accepted. Fails with a `RestoreFailure`. */
-  async restore(service: ServiceSettings, order: RestoreOrder): Promise<Result<Restored, Failure>> {
+  async restore(service: ServiceSettings, order: RestoreJob): Promise<Result<RestoreResult, Failure>> {
     const {signal} = this.autopilot
-    const {results} = await this.carryOut(this.order(service, order), [service], {parallel: 1, signal})
+    const {results} = await this.executeRun(this.order(service, order), [service], {parallel: 1, signal})
     const done = results[0]!
     return done.ok ? ok(done.value) : err(done.error)
   }
 
   /** Returns the run of the same restore, if it was started and has not finished. */
-  begun(service: ServiceSettings, order: RestoreOrder): string | undefined {
+  begun(service: ServiceSettings, order: RestoreJob): string | undefined {
     return this.unfinished(service).find((open) => isSame(open.order, order))?.run
   }
 
   /** Records a restore and returns its run. If the same restore was interrupted before, returns that run instead. */
-  order(service: ServiceSettings, order: RestoreOrder): string {
+  order(service: ServiceSettings, order: RestoreJob): string {
     const {state} = this.autopilot
     return state.transaction(() => {
       const same = this.begun(service, order)
@@ -123,7 +123,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
     service: ServiceSettings,
     {isScheduled = false, placeGuest}: RestoreOptions,
     {result, upid}: Step,
-  ): Promise<Result<Restored, RestoreFailure>> {
+  ): Promise<Result<RestoreResult, RestoreFailure>> {
     const {drivers, state} = this.autopilot
     const order = result as unknown as RecordedOrder
     const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
@@ -146,7 +146,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
           onTask: (task) => state.setTask(run, service.name, task),
         })
         if (order.inPlace)
-          state.closeRestores(service.name, run, (open) => covers(order, open.result as unknown as RestoreOrder))
+          state.closeRestores(service.name, run, (open) => covers(order, open.result as unknown as RestoreJob))
         return ok(done)
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
@@ -161,14 +161,14 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
   }
 
   /** Waits until a restored service passes its health checks. Fails with `task-failed`, because the backup itself is intact. */
-  private async checkHealth({name}: ServiceSettings, restored: Restored): Promise<Result<Restored, Failure>> {
+  private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
     const {settings, signal, timing} = this.autopilot
     const checks = settings.monitoring.services.find((service) => service.name === name)
     if (checks === undefined) return ok(restored)
     const {summary, ...details} = restored
     let problem: string | undefined
-    const check = async (): Promise<Result<Restored, Failure> | undefined> => {
-      problem = await this.autopilot.part(Monitor).look(checks)
+    const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
+      problem = await this.autopilot.part(Monitor).checkOnce(checks)
       return problem === undefined ? ok(restored) : undefined
     }
     const late = (): Result<never, Failure> =>
@@ -181,7 +181,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
 
   private request(
     service: ServiceSettings,
-    {as, from: backup, inPlace, part, recovery, target, undo}: RestoreOrder,
+    {as, from: backup, inPlace, part, recovery, target, undo}: RestoreJob,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
@@ -197,7 +197,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
   private checkIdle(service: ServiceSettings): Result<void, Failure> {
     const {settings, state} = this.autopilot
     const busy = state.busy()
-    for (const {name} of sharingFiles(service, settings.services)) {
+    for (const {name} of servicesSharingFiles(service, settings.services)) {
       const [run] = state.runs(1, busy.get(name) ?? '')
       if (run?.kind === 'backup' || run?.kind === 'restore') {
         return fail('locked', `a ${run.kind} of ${name}, which has the same files, is in progress`, {
@@ -214,13 +214,13 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
  * Drops the receipt fields that a restore does not need. They can be large, and `autopilot runs` prints the recorded
  * request.
  */
-function withoutSummary({from: backup, inPlace}: RestoreOrder): Backup {
+function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
   // The components tell a restore in place which paths the backup covers.
   return inPlace && components !== undefined ? {...needed, components} : needed
 }
 
-function isSame(a: RestoreOrder, b: RestoreOrder): boolean {
+function isSame(a: RestoreJob, b: RestoreJob): boolean {
   const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as && a.undo === b.undo
   return (
     a.from.id === b.from.id && a.part?.path === b.part?.path && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
@@ -228,6 +228,6 @@ function isSame(a: RestoreOrder, b: RestoreOrder): boolean {
 }
 
 /** True if a restore in place has overwritten everything that an interrupted one may have left incomplete. */
-function covers(done: RestoreOrder, interrupted: RestoreOrder): boolean {
+function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
   return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')
 }

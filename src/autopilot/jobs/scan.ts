@@ -12,7 +12,7 @@ import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
 import {foreignBackup, type Backup} from '../catalog/selection.js'
 import {assess} from '../catalog/verdict.js'
 import {addressOf} from '../programs/program.js'
-import {isAway} from '../settings/run.js'
+import {isUnreachableFailure} from '../settings/run.js'
 import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../settings/target.js'
 import {applyFindings, reviewTarget} from './findings.js'
 
@@ -27,7 +27,7 @@ const MAX_BATCH_AGE_MS = 300_000
 /** The origin of the backups that this machine has made with another config file. */
 export const OTHER_FILE = 'another config file'
 
-export interface Scanned {
+export interface ScanResult {
   readonly destination: Destination
   /** The backups at the destination that belong to another machine, config file or guest. */
   readonly foreign: readonly Backup[]
@@ -67,7 +67,7 @@ export function scanTarget(
   autopilot: Autopilot,
   target: Target,
   {batch, withOthers = false}: ScanOptions = {},
-): Async<Scanned> {
+): Async<ScanResult> {
   const {catalog, drivers, signal, state} = autopilot
   // Note the known replicas before listing. A replica that another process stores during the listing must not count as
   // missing.
@@ -92,7 +92,11 @@ export function scanTarget(
   }).orTee((failed) => {
     if (signal.aborted) return
     const isShared = isSharedDestination(failed)
-    catalog.recordScan(target, {message: failed.message, isOffline: isAway(failed), ...(isShared && {isShared})})
+    catalog.recordScan(target, {
+      message: failed.message,
+      isOffline: isUnreachableFailure(failed),
+      ...(isShared && {isShared}),
+    })
   })
 }
 

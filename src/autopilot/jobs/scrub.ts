@@ -12,7 +12,7 @@ import {assess} from '../catalog/verdict.js'
 import {Transfers} from '../runs/transfers.js'
 import type {Target} from '../settings/target.js'
 import {formerAddressHint} from './backups.js'
-import {repairOnServer, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
+import {serverRepairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
 
@@ -183,7 +183,7 @@ export function verifyTarget(
   target: Target,
   all: boolean,
 ): Async<{readonly checked: readonly string[]}> {
-  const hint = repairOnServer(target) ?? `To store the data again: ${storeCommand(target)}`
+  const hint = serverRepairHint(target) ?? `To store the data again: ${storeCommand(target)}`
   return safeTry(async function* () {
     const {destination} = yield* scanTarget(autopilot, target)
     const own = autopilot.catalog.replicas(target).map((replica) => ({...replica.receipt, ...assess(replica)}))

@@ -6,13 +6,13 @@ import type {Autopilot} from '../autopilot.js'
 import type {Destination, Listed, Upload, UploadOptions} from '../catalog/destination.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
 import type {Label} from '../catalog/records.js'
-import {assess, soundParent} from '../catalog/verdict.js'
+import {assess, intactParent} from '../catalog/verdict.js'
 import type {RunOptions} from '../runs/service-runs.js'
 import {Transfers} from '../runs/transfers.js'
 import type {Target} from '../settings/target.js'
 import {storeCommand} from './findings.js'
 import {freeSpace} from './forecast.js'
-import {freeUp} from './maintenance.js'
+import {reclaimSpace} from './maintenance.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 
 /** Free space must have grown by this factor to justify a second attempt. */
@@ -39,7 +39,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
   const {catalog, drivers} = autopilot
   return safeTry(async function* () {
     const destination = yield* drivers.destination(target)
-    const parent = soundParent(catalog.replicas(target))
+    const parent = intactParent(catalog.replicas(target))
     const action = target.destination.isPrimary ? 'backing up' : 'copying'
     const expectedBytes = (request.options.original ?? parent)?.sizeBytes
     const attempt = () =>
@@ -55,11 +55,11 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     const freeBefore = (await free()) ?? Infinity
     let sent = await attempt()
     if (sent.isErr() && sent.error.kind === 'no-capacity') {
-      const deleted = await freeUp(autopilot, target, destination)
+      const deleted = await reclaimSpace(autopilot, target, destination)
       // With no more space than before, another attempt would take as long and fail in the same way.
       if (deleted > 0 || ((await free()) ?? 0) > freeBefore * MIN_FREE_SPACE_GAIN) {
         sent = await attempt()
-        if (sent.isErr() && sent.error.kind === 'no-capacity') await freeUp(autopilot, target, destination)
+        if (sent.isErr() && sent.error.kind === 'no-capacity') await reclaimSpace(autopilot, target, destination)
       }
     }
 

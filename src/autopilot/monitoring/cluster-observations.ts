@@ -6,7 +6,7 @@ import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {Health, Observation} from '../settings/health.js'
-import {monitored, silenceOf, type Monitored} from '../settings/monitored.js'
+import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
 
 export const API = monitored('api')
@@ -75,7 +75,7 @@ export function clusterObservations(
         }),
       ]
     },
-    ({message}) => [{...api, problem: silenceOf(message)}],
+    ({message}) => [{...api, problem: clusterUnreachableText(message)}],
   )
 }
 

@@ -4,7 +4,7 @@ import {
   isOpen,
   isUndecided,
   isOlder,
-  judge,
+  evaluateHealth,
   type Health,
   type HealthChange,
   type HealthRules,
@@ -27,7 +27,7 @@ import {LateResults} from './late-results.js'
 import type {Autopilot} from '../autopilot.js'
 import {Checker} from '../checks/checker.js'
 import {isExternal} from '../checks/probe.js'
-import {doesAnswer, lackOfRoom} from '../state/backup-folder.js'
+import {isFolderResponsive, lowSpaceProblem} from '../state/backup-folder.js'
 import {healthStep, type Alert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 
@@ -101,7 +101,7 @@ export class Monitor {
       // Read the recorded results again, because another process may have written newer ones.
       const known = newest(records.last(), checked.values())
       const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
-      const judged = judge(observed, known, this.rules(), timing.now())
+      const judged = evaluateHealth(observed, known, this.rules(), timing.now())
       changes.push(...judged.changes)
       for (const result of judged.health) {
         known.set(result.name, result)
@@ -153,7 +153,7 @@ export class Monitor {
   }
 
   /** Checks a service once, without recording or reporting the result. Returns the problem, or undefined. */
-  async look(service: ServiceChecks): Promise<string | undefined> {
+  async checkOnce(service: ServiceChecks): Promise<string | undefined> {
     const observed = await this.observeNow([service], byName([monitored('service', service.name)]))
     return observed.find(({name}) => name === service.name)?.problem
   }
@@ -276,8 +276,8 @@ export class Monitor {
       const [newest] = catalog.replicas(primaryTarget(settings, service))
       return newest === undefined ? [] : `${root}/${service.name}/${newest.receipt.id}`
     })
-    const isThere = await doesAnswer(root)
-    const problem = isThere ? lackOfRoom(root, backend === 'files' ? archives : undefined) : NO_RESPONSE
+    const isThere = await isFolderResponsive(root)
+    const problem = isThere ? lowSpaceProblem(root, backend === 'files' ? archives : undefined) : NO_RESPONSE
     const folder = monitored('folder', root)
     return problem === undefined && !health.last().has(folder.name)
       ? []

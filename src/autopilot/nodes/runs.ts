@@ -18,7 +18,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Step} from '../state/state.js'
 import {interruptedSteps} from '../runs/history.js'
 import {Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
-import {isInstallable, leftTexts, updatesText} from '../updates/found.js'
+import {isInstallable, skippedUpdateWarnings, updatesText} from '../updates/found.js'
 
 /** The operations of a node upgrade. Each is safe to repeat after an interruption. */
 export interface UpgradingNodes {
@@ -26,7 +26,7 @@ export interface UpgradingNodes {
    * Reads the current state of a node.
    * @param withBackups also find guests without a recent backup
    */
-  look(node: string, withBackups: boolean): Promise<NodeView>
+  inspect(node: string, withBackups: boolean): Promise<NodeView>
   available(node: string): Promise<Result<readonly AvailableUpdate[], Failure>>
   drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
   install(node: string, run: string): Promise<Result<Applied, Failure>>
@@ -90,7 +90,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
    * Fails with `locked` if another upgrade is running, and with `refused` if an earlier one stopped partway through one
    * of these nodes. A new run would assume that the drained node was always empty, and would not move its guests back.
    */
-  unfinished(nodes: readonly string[]): Result<void, Failure> {
+  checkNoUnfinishedUpgrade(nodes: readonly string[]): Result<void, Failure> {
     const {state} = this.autopilot
     const locked = state.lock('', ALL_NODES)
     if (locked.isErr()) return locked
@@ -127,7 +127,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
   }
 
   /** Locks all nodes, because two upgrades at the same time could cost the cluster its quorum. */
-  protected override async carryOut(
+  protected override async executeRun(
     run: string,
     targets: readonly UpgradeTarget[],
     options: RunOptions,
@@ -135,7 +135,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     const {state} = this.autopilot
     const locked = state.lock(run, ALL_NODES)
     if (locked.isErr()) return {run, results: [{target: ALL_NODES, ok: false, error: locked.error}]}
-    const done = await super.carryOut(run, targets, {...options, parallel: 1})
+    const done = await super.executeRun(run, targets, {...options, parallel: 1})
     state.unlock(run, ALL_NODES)
     return done
   }
@@ -165,14 +165,14 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       reportPhase('check for updates')
       const updates = await nodes.available(node)
       if (updates.isErr()) return stop(updates.error)
-      const warnings = leftTexts(updates.value)
+      const warnings = skippedUpdateWarnings(updates.value)
       progress = {...progress, updates: updates.value.filter((update) => isInstallable(update)), warnings}
     }
 
     let requested = false
     for (let waiting = timing.now(); ;) {
       if (signal.aborted) return fail('interrupted', 'interrupted')
-      const view = await nodes.look(node, progress.phase === 'check' && !progress.rules.withoutBackups)
+      const view = await nodes.inspect(node, progress.phase === 'check' && !progress.rules.withoutBackups)
       const next = nextUpgradeStep(progress, view, requested)
       if (next.isErr()) return stop(next.error)
       const step = next.value

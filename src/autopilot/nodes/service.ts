@@ -1,8 +1,15 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
-import {riskOf, unsavedFailure, type ClusterView, type NodeView, type SystemView, type UpgradeRules} from './upgrade.js'
+import {
+  quorumRisk,
+  missingBackupFailure,
+  type ClusterView,
+  type NodeView,
+  type SystemView,
+  type UpgradeRules,
+} from './upgrade.js'
 import type {Applied, AvailableUpdate} from '../settings/update.js'
-import {unreadFailure} from '../updates/found.js'
+import {unreachableSourcesFailure} from '../updates/found.js'
 import {PACKAGES} from '../updates/packages.js'
 import {defined} from '../../domain/defined.js'
 import {updateFindings} from '../../domain/doctor/node-rules.js'
@@ -41,9 +48,9 @@ export interface NodeUpgradeSettings {
   /** Number of guests to move at the same time. */
   readonly parallel: number
   readonly waitOptions: () => WaitOptions
-  readonly mostBackupAgeSeconds: number
+  readonly maxBackupAgeSeconds: number
   /** IDs of backups that are damaged or much smaller than earlier ones. They do not count as recent backups. */
-  readonly doubted: ReadonlySet<string>
+  readonly suspectBackups: ReadonlySet<string>
   /** Boot ID of this machine, used to refuse upgrading the node that runs the autopilot. */
   readonly ownBootId: string
 }
@@ -85,11 +92,11 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   async plan(node: string, rules: UpgradeRules): Promise<Result<NodeUpgradePlan, Failure>> {
     const cluster = await this.clusterView()
     if (cluster.isErr()) return err(cluster.error)
-    const risk = riskOf(node, cluster.value, rules)
+    const risk = quorumRisk(node, cluster.value, rules)
     if (risk !== undefined) return err(risk)
     const activity = await this.activity(node, !rules.withoutBackups)
     if (activity.isErr()) return err(activity.error)
-    const backupFailure = unsavedFailure(node, activity.value.unsaved)
+    const backupFailure = missingBackupFailure(node, activity.value.unsaved)
     if (backupFailure !== undefined) return err(backupFailure)
     const system = await this.system(node)
     if (system.isErr()) return err(system.error)
@@ -144,7 +151,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     })
   }
 
-  async look(node: string, withBackups: boolean): Promise<NodeView> {
+  async inspect(node: string, withBackups: boolean): Promise<NodeView> {
     const [cluster, system] = await Promise.all([this.clusterView(), this.system(node)])
     // Query the API only if SSH works, because API requests for a powered-off node are slow to time out.
     const activity = system.isOk() ? await this.activity(node, withBackups) : undefined
@@ -158,7 +165,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
    */
   async available(node: string, isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const found = await this.installer(node).available(isPreview)
-    const unread = unreadFailure(found.unwrapOr([]))
+    const unread = unreachableSourcesFailure(found.unwrapOr([]))
     return unread === undefined
       ? found
       : fail('refused', unread.message, defined({hint: await this.remedy(node, unread)}))
@@ -287,14 +294,16 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
-    const {doubted, mostBackupAgeSeconds: maxAgeSeconds} = this.settings
+    const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
     const names = guests.map(({vmid}) => `vmid=${vmid}`)
     return this.pve
       .service(BackupCoverageService)
       .report({names, selectors: [], maxAgeSeconds, templates: false})
       .map((report) =>
         report.guests
-          .filter(({coverage, newest}) => coverage !== 'ok' || (newest !== undefined && doubted.has(newest.volume)))
+          .filter(
+            ({coverage, newest}) => coverage !== 'ok' || (newest !== undefined && suspectBackups.has(newest.volume)),
+          )
           .map((guest) => nameOf(guest)),
       )
   }

@@ -98,9 +98,9 @@ export function nextUpgradeStep(
   const {activity} = view
   if (activity === undefined) return ok({waitFor: `the services of ${node} to answer`})
   if (phase === 'check' && progress.updates?.length === 0 && !system.value.needsRestart) return ok({act: 'finish'})
-  const risk = riskOf(node, cluster.value, rules)
+  const risk = quorumRisk(node, cluster.value, rules)
   if (risk !== undefined) return err(risk)
-  const unsaved = phase === 'check' ? unsavedFailure(node, activity.unsaved) : undefined
+  const unsaved = phase === 'check' ? missingBackupFailure(node, activity.unsaved) : undefined
   if (unsaved !== undefined) return err(unsaved)
   if (activity.tasks.length > 0) return ok({waitFor: `tasks on ${node}: ${activity.tasks.join(', ')}`})
   if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
@@ -114,7 +114,7 @@ export function nextUpgradeStep(
 }
 
 /** Returns a `no-quorum` failure if shutting down the node would endanger the cluster, or undefined if it is safe. */
-export function riskOf(
+export function quorumRisk(
   node: string,
   cluster: ClusterView,
   rules: Pick<UpgradeRules, 'allowQuorumLoss'>,
@@ -143,7 +143,7 @@ export function riskOf(
     : undefined
 }
 
-export function unsavedFailure(node: string, unsaved: readonly string[] = []): Failure | undefined {
+export function missingBackupFailure(node: string, unsaved: readonly string[] = []): Failure | undefined {
   return unsaved.length === 0
     ? undefined
     : failure('refused', `guests on ${node} have no recent backup: ${unsaved.join(', ')}`, {

@@ -64,7 +64,7 @@ export function abandon(child: ChildProcess): void {
  * Kills a program and all processes that it has started.
  * @param mark an environment variable that identifies descendants that left the process group (Linux only)
  */
-export function endGroup({pid}: ChildProcess, mark: string | undefined): void {
+export function killProcessGroup({pid}: ChildProcess, mark: string | undefined): void {
   if (pid === undefined) return
   kill(-pid)
   if (mark === undefined) return

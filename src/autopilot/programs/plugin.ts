@@ -4,7 +4,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {redact} from '../../domain/text/redact.js'
 import {formatDuration} from '../../domain/time/duration.js'
-import {afterWaiting} from '../../domain/time/time-limit.js'
+import {startTimeout} from '../../domain/time/time-limit.js'
 import {ProgramTimeout} from './ending.js'
 import type {Ended, Programs, Running} from './program.js'
 
@@ -130,7 +130,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
     else problem = (await superviseTransfer(running, timeoutMs, movedBytes)) ?? problem
     return ended
   })
-  if (result.isLate === true) problem ??= `did not end within ${formatDuration(timeoutMs / 1000)}`
+  if (result.hasTimedOut === true) problem ??= `did not end within ${formatDuration(timeoutMs / 1000)}`
 
   const clean = (text: string): string => redact(text, secretsOf(options))
   const answer =
@@ -157,7 +157,7 @@ async function superviseTransfer(
     if (code !== 0) return stop()
     // After the plugin exits, a process that keeps its output open may still be writing a disk. Wait briefly, then
     // treat that as a failure.
-    stopWaiting = afterWaiting(LINGER_MS, () => {
+    stopWaiting = startTimeout(LINGER_MS, () => {
       hasLeftWork = true
       stop()
     })

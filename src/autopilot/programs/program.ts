@@ -6,8 +6,8 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {notSimulated, type SimulatedHosts} from '../../domain/shell/simulation.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
-import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
-import {abandon, DYING_MS, endGroup, ProgramTimeout} from './ending.js'
+import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
+import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 
@@ -71,9 +71,9 @@ export interface Ended {
   readonly cause?: string | undefined
   readonly notFound: boolean
   /** True if the program was killed because of its time limit. */
-  readonly isLate?: boolean
+  readonly hasTimedOut?: boolean
   /** True if the program was ended because it made no progress. */
-  readonly isStuck?: boolean
+  readonly hasStalled?: boolean
   /** Why the program was not started. */
   readonly refusal?: Failure
 }
@@ -164,7 +164,7 @@ export class Programs {
   }
 
   /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
-  lasting(): Programs {
+  uninterruptible(): Programs {
     return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation, this.memory)
   }
 
@@ -284,9 +284,9 @@ export class Programs {
             stderr: problem || stderr.trimEnd(),
             notFound: false,
             ...(cause !== undefined && {cause}),
-            ...(stall?.isStalled === true && {isStuck: true}),
-            ...(limit?.hasExpired === true || (code === null && signal !== undefined && isLate(signal))
-              ? {isLate: true}
+            ...(stall?.isStalled === true && {hasStalled: true}),
+            ...(limit?.hasExpired === true || (code === null && signal !== undefined && isTimeLimitAbort(signal))
+              ? {hasTimedOut: true}
               : code !== null && {code}),
           })
         limit?.clear()
@@ -297,7 +297,7 @@ export class Programs {
     if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
     let dying: NodeJS.Timeout | undefined
     const stop = (): void => {
-      endGroup(child, mark && `AUTOPILOT_PROGRAM=${mark.AUTOPILOT_PROGRAM}`)
+      killProcessGroup(child, mark && `AUTOPILOT_PROGRAM=${mark.AUTOPILOT_PROGRAM}`)
       dying ??= setTimeout(abandon, DYING_MS, child)
     }
     if (signal?.aborted === true) stop()
@@ -395,7 +395,7 @@ function sshArguments(
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {cause: causeLine, code, isLate: wasLate, isStuck, notFound, refusal, stderr}: Ended,
+  {cause: causeLine, code, hasTimedOut, hasStalled, notFound, refusal, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
   if (refusal !== undefined) return refusal
@@ -413,7 +413,7 @@ export function failureOfProgram(
 
   if (causeLine !== undefined)
     return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
-  if (isStuck === true) {
+  if (hasStalled === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(
       'unreachable',
@@ -434,7 +434,7 @@ export function failureOfProgram(
   if (host !== undefined && GATE_MISSING.test(last))
     return failure('permission', `${host.destination} has missed the last deployment. Run: homelab autopilot deploy`)
 
-  const stopped = wasLate === true ? 'did not end in time' : 'was stopped'
+  const stopped = hasTimedOut === true ? 'did not end in time' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`
   return failure('task-failed', `${command}${where} ${how}${last === '' ? '' : `: ${last}`}`)
 }

@@ -32,7 +32,7 @@ const ENTER = 'if [ -d "$1" ]; then cd "$1"; else cd "${1%/*}"; fi\n'
  * Returns the `sh` arguments that run a user's command so that any failure in it is detected.
  * @param directory the working directory, or a file in it; by default, the login directory
  */
-export function strictly(line: string, directory: string | undefined): string[] {
+export function strictShellArguments(line: string, directory: string | undefined): string[] {
   const watch = LOOP.test(line) && !/\bset \+e/.test(line) ? WATCH : ''
   return ['-c', STRICT, 'sh', watch, `${directory === undefined ? '' : ENTER}${line}`, directory ?? '']
 }

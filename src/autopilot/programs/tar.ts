@@ -82,7 +82,10 @@ export function isListed(file: string, output: string): boolean {
 /** Returns the options with which tar skips the excluded files. */
 export function exclusions({exclude, paths}: Selection, excludedPaths: readonly string[]): string[] {
   const patterns = patternsBelow(paths, exclude)
-  const absolute = [...excludedPaths.map((path) => exactly(path)), ...patterns.filter((text) => text.startsWith('/'))]
+  const absolute = [
+    ...excludedPaths.map((path) => literalPattern(path)),
+    ...patterns.filter((text) => text.startsWith('/')),
+  ]
   const names = patterns.filter((text) => !text.startsWith('/'))
   return [
     '--anchored',
@@ -122,12 +125,14 @@ export function patternsBelow(paths: readonly string[], patterns: readonly strin
       .replaceAll(/[$()+.^{|}\\]/g, '\\$&')
       .replaceAll(/\*+|\[.+?\]|[?[\]]/g, (found) => (found[0] === '*' ? '[^/]*' : '[^/]'))
     const isAbove = !pattern.startsWith('/') && paths.some((path) => new RegExp(`/${text}(?:/|$)`).test(path))
-    return isAbove ? paths.flatMap((path) => ['', '**/'].map((deep) => `${exactly(path)}/${deep}${pattern}`)) : pattern
+    return isAbove
+      ? paths.flatMap((path) => ['', '**/'].map((deep) => `${literalPattern(path)}/${deep}${pattern}`))
+      : pattern
   })
 }
 
 /** Returns a pattern that matches only this path, for tar and restic. */
-export function exactly(path: string): string {
+export function literalPattern(path: string): string {
   return path.replaceAll(/[\\*?[]/g, String.raw`\$&`)
 }
 

@@ -6,7 +6,7 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {Finding} from '../catalog/records.js'
-import {isNewer, isUnproven, selectBackup, shortBackupId, UNSIGNED, type Backup} from '../catalog/selection.js'
+import {isNewer, isUnauthenticated, selectBackup, shortBackupId, UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isProxmoxStorage} from '../destinations/proxmox-storage/volumes.js'
 import {listBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -54,7 +54,7 @@ export function findBackups(
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))
       else failures.push(`${target.destination.name}: ${listed.error.message}`)
       if (!hasKey || isProxmoxStorage(target)) continue
-      for (const backup of listed.unwrapOr([])) if (isUnproven(backup)) unsigned.add(backup)
+      for (const backup of listed.unwrapOr([])) if (isUnauthenticated(backup)) unsigned.add(backup)
     }
 
     const newest = selectBackup(found, {}, timing.now())
@@ -88,7 +88,10 @@ export function findBackups(
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (
-    vmid !== undefined && isProxmoxStorage(target) && isUnproven(backup) && parseBackupVolume(backup.id)?.vmid !== vmid
+    vmid !== undefined &&
+    isProxmoxStorage(target) &&
+    isUnauthenticated(backup) &&
+    parseBackupVolume(backup.id)?.vmid !== vmid
   )
 }
 

@@ -12,12 +12,12 @@ import {planHostFirewalls, type Client} from './cluster/firewall.js'
 import {bridgesOf, planGuest, volumesOf, type PlannedGuest} from './cluster/guests.js'
 import {distinct, mapNodes, parseUserMap, type Names} from './cluster/mapping.js'
 import {isBridge, NetworkPlan} from './cluster/network.js'
-import {ofKind, readSaved, type Saved} from './cluster/saved.js'
+import {ofKind, readSaved, type SavedResource} from './cluster/saved.js'
 import {settingsAfter} from './cluster/settings-after.js'
 import {settingsBefore} from './cluster/settings.js'
 import {planStorages} from './cluster/storages.js'
 import {pathProbe, readTarget} from './cluster/target.js'
-import type {ClusterPlan, Mapped, SavedGuest} from './cluster/types.js'
+import type {ClusterPlan, NameMapping, SavedGuest} from './cluster/types.js'
 
 export interface ClusterRequest {
   /** The files of the cluster export by relative path. Empty if the bundle has none. */
@@ -70,7 +70,12 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const ofGuests = guests.flatMap(({mapping}) => mapping)
     const ofSettings = old.storage
       .filter((from) => !ofGuests.some((mapped) => mapped.from === from))
-      .map((from): Mapped => ({kind: 'storage', from, to: storages.rename(from) ?? from, reason: 'it does not exist'}))
+      .map((from): NameMapping => ({
+        kind: 'storage',
+        from,
+        to: storages.rename(from) ?? from,
+        reason: 'it does not exist',
+      }))
     const mapping = [...nodes.mapping, ...ofGuests, ...ofSettings, ...network.mapping]
     const manual = [unusable, storages.manual, network.manual, early.manual, ...guests.map((guest) => guest.manual)]
     return ok<ClusterPlan, Failure>({
@@ -92,7 +97,7 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
   })
 }
 
-function namesIn(resources: readonly Saved[]): Names {
+function namesIn(resources: readonly SavedResource[]): Names {
   const ids = (kind: string) => ofKind(resources, kind).map(({id}) => id)
   const bridges = ofKind(resources, 'interface').filter(({settings}) => isBridge(settings))
   return {
@@ -102,7 +107,7 @@ function namesIn(resources: readonly Saved[]): Names {
   }
 }
 
-function oldNames(saved: readonly Saved[], guests: readonly SavedGuest[]): Names {
+function oldNames(saved: readonly SavedResource[], guests: readonly SavedGuest[]): Names {
   const {bridge, node, storage} = namesIn(saved)
   return {
     node: distinct([...node, ...guests.map((guest) => guest.node)]).filter((name) => name !== ''),

@@ -112,7 +112,7 @@ export function placeArchivedGuest(placing: Placing, savedConfig: string, notes:
 }
 
 /** Returns a note for each guest in the cluster export that has no backups. */
-export function unsavedGuests({deployment, exportFiles, guests}: Bundle): Note[] {
+export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle): Note[] {
   const known = new Set([deployment?.vmid, ...guests.map(({vmid}) => vmid)].map(String))
   const exported = readSaved(exportFiles).unwrapOr(undefined)?.saved ?? []
   return exported

@@ -33,7 +33,7 @@ export interface RecoveredHost {
  * True if data that was restored at this time (ms since 1970) still counts as unused, so that the recovery may replace
  * it.
  */
-export function isUnused({since}: Pick<RecoveryAttempt, 'since'>, time: number | undefined): boolean {
+export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: number | undefined): boolean {
   return time !== undefined && since - time < UNUSED_MS
 }
 
@@ -56,7 +56,7 @@ export function recoveredHost(
       .some(({run}) => hasEndedWithoutRetry(state, run, service.name))
     const firstStart = state.rootId(startKey(restoreRun))
     const usableAt = firstStart === undefined ? state.step(restoreRun, guest)?.endedAt : Number(firstStart)
-    return {guest, isOwn: !isHandedBack && isUnused(attempt, usableAt)}
+    return {guest, isOwn: !isHandedBack && isStillUnused(attempt, usableAt)}
   }
 
   return undefined

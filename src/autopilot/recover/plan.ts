@@ -4,7 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {doubtsAbout, type Backup} from '../catalog/selection.js'
+import {backupWarnings, type Backup} from '../catalog/selection.js'
 import {OTHER_FILE} from '../jobs/scan.js'
 import type {Bundle} from '../recovery/bundle.js'
 import {leftOutText} from '../settings/component.js'
@@ -13,11 +13,11 @@ import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {isInCluster, PRIMARY} from '../settings/target.js'
 import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
-import {planWithGuests, unsavedGuests} from './guests.js'
+import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../services/list.js'
 import {hasIntactGuest, surveyHost} from './hosts.js'
 import {recoveredHost} from './ownership.js'
-import {cameWithGuest, earlierRestore, hasSameCutoff} from './records.js'
+import {restoredWithGuest, earlierRestore, hasSameCutoff} from './records.js'
 import {missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 
@@ -136,7 +136,7 @@ async function chooseFor(
   }
 
   // The recovery works with a copy of the config file, so backups made with the original file do not count as foreign.
-  const doubts = doubtsAbout(backup, autopilot.timing.now(), backup.place).filter(
+  const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
     (doubt) => !doubt.endsWith(OTHER_FILE),
   )
   for (const message of doubts) manual.push({subject, message})
@@ -217,7 +217,7 @@ async function planFiles(
   if (survey.isErr()) return timed
   const {conflict, hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
-  if (conflict === undefined || host?.isOwn === true || cameWithGuest(state, name) !== undefined) return timed
+  if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
   // After a break-in, an existing guest is not trusted.
   if (planning.request.before === undefined && (await hasIntactGuest(autopilot, service, backup)))
     return {...planned, action: 'keep'}
@@ -260,7 +260,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
     request.only.length > 0 ? [] : settings.services.filter((service) => !service.backup && !isInCluster(service))
   const notes: Note[] = [
     ...bundle.lacks.map((lack) => ({subject: 'autopilot', message: `the recovery bundle lacks ${lack}`})),
-    ...(request.only.length > 0 ? [] : unsavedGuests(bundle)),
+    ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
     ...unsaved.map(({name}) => ({subject: name, message: 'it was never backed up, because it has backup: false'})),
   ]
   if (bundle.nodeFolder !== undefined) {

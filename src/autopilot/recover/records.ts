@@ -53,7 +53,7 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
  * Returns the result of the last successful restore step, if it kept a service's files as they were restored inside its
  * guest.
  */
-export function cameWithGuest(state: AutopilotState, service: string): StepResult | undefined {
+export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
   return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
 }

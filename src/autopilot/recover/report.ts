@@ -1,6 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../autopilot.js'
-import type {Mapped, Note} from './cluster/types.js'
+import type {NameMapping, Note} from './cluster/types.js'
 import {currentPlan, resultOf} from './records.js'
 import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
 
@@ -29,7 +29,7 @@ export interface RecoveryReport {
     readonly status: 'failed' | 'ok' | 'open'
     readonly message?: string
   }[]
-  readonly mapping: readonly Mapped[]
+  readonly mapping: readonly NameMapping[]
   readonly warnings: readonly Note[]
   readonly manual: readonly Note[]
 }

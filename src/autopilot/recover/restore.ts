@@ -6,10 +6,10 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
-import type {Restored, RestoreTarget} from '../catalog/restorer.js'
+import type {RestoreResult, RestoreTarget} from '../catalog/restorer.js'
 import {isNewer, isTrusted, type Backup} from '../catalog/selection.js'
 import {copiesOf} from '../jobs/backups.js'
-import {RestoreRuns, type RestoreOrder} from '../jobs/restore.js'
+import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import {isWithin} from '../programs/paths.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {isReplicaAtFault} from '../sources/unpack.js'
@@ -18,8 +18,8 @@ import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
 import {kindOf} from '../services/list.js'
 import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
-import {isUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
-import {cameWithGuest, resultOf} from './records.js'
+import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
+import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 
 /** How long a guest that was just started may need until it accepts SSH connections. */
@@ -87,7 +87,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     const host = recoveredHost(work, service, hostname)
     if (hasBegun && host?.isOwn !== false) return ok(undefined)
     if (host?.isOwn !== true) {
-      const earlier = cameWithGuest(autopilot.state, name)
+      const earlier = restoredWithGuest(autopilot.state, name)
       if (earlier !== undefined) return ok(earlier)
       if (plan.request.before === undefined && (await hasIntactGuest(autopilot, service, backup))) return ok(KEPT)
       return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
@@ -112,7 +112,7 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
     const other = settings.services.find((candidate) => candidate.name === name)
     if (other === undefined || other === service || other.host?.destination !== service.host?.destination) return []
     const isWritten = restoreRun === undefined && resultOf(state, run, restoreStep(name)).restoreRun !== undefined
-    const isOwn = isWritten && isUnused(work, state.step(run, restoreStep(name))?.endedAt)
+    const isOwn = isWritten && isStillUnused(work, state.step(run, restoreStep(name))?.endedAt)
     return kind === 'files' && isOwn ? {name, backup, paths: writtenPaths(other, backup)} : []
   })
 }
@@ -158,7 +158,7 @@ async function restoreFrom(
   const {signal, state} = autopilot
   const {name} = service
   const restores = autopilot.part(RestoreRuns)
-  const order: RestoreOrder = {...targetOf(work), from: backup, skipsHealthCheck: true}
+  const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
     // Requesting an interrupted restore again resumes it, with the current mapping.
@@ -187,7 +187,7 @@ async function restoreFrom(
 }
 
 /** The fields that the sources add to their results. */
-interface RestoredService extends Restored {
+interface RestoredService extends RestoreResult {
   readonly time?: string
   readonly source?: {readonly time: string}
   readonly target?: string

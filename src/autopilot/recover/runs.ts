@@ -83,7 +83,7 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
 
   protected async work(run: string, {name}: Target, options: RecoveryOptions): Promise<Result<StepResult, Failure>> {
     // Start each step with fresh caches, because earlier steps have changed the cluster.
-    const autopilot = this.autopilot.anew()
+    const autopilot = this.autopilot.fresh()
     const plan = currentPlan(autopilot.state, run)
     options.onPhase?.(name)
     if (name === STEPS.install) {
@@ -142,10 +142,10 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
   const {bundle} = options
   const {mapping: proposed, request, services} = recordedPlan(state, run)!
   const placed = services.filter(({guest}) => guest !== undefined)
-  const replan = () => planWithGuests(autopilot.anew(), bundle, placed, request.map)
+  const replan = () => planWithGuests(autopilot.fresh(), bundle, placed, request.map)
   const apply = (desired: readonly Desired[]) =>
     safeTry(async function* () {
-      const pve = yield* await autopilot.anew().cluster()
+      const pve = yield* await autopilot.fresh().cluster()
       const waiting = {...installation.waitOptions(SETTINGS_MS), detach: false}
       const {back, manual} = yield* applyLeniently(pve, desired, await options.applySettings(), waiting)
       return ok({message: `${counted(back.length, 'resource')} restored`, manual})

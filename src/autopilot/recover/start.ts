@@ -105,7 +105,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
-    problem = await autopilot.part(Monitor).look(checks)
+    problem = await autopilot.part(Monitor).checkOnce(checks)
     const message = checks.checks.length === 0 ? 'running' : 'its health checks pass'
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }

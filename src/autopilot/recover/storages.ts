@@ -8,7 +8,7 @@ import type {Async} from '../catalog/payload.js'
 import type {BackupStorage, Bundle} from '../recovery/bundle.js'
 import {distinct} from './cluster/mapping.js'
 import {readSaved, settingsOf} from './cluster/saved.js'
-import type {Mapped, Note} from './cluster/types.js'
+import type {NameMapping, Note} from './cluster/types.js'
 
 /** Proxmox VE sets `shared` itself for a storage on a server, and rejects it in a request. */
 const UNPORTABLE: ReadonlySet<string> = new Set(['disable', 'nodes', 'shared', 'type'])
@@ -25,7 +25,7 @@ export function missingStorages(pve: Pve, {storages}: Bundle): Async<BackupStora
 }
 
 /** Adds the missing storages with their passwords and keys, which the cluster export lacks. Returns a note for each failure. */
-export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly Mapped[]): Async<Note[]> {
+export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapping[]): Async<Note[]> {
   return safeTry(async function* () {
     const notes: Note[] = []
     const {saved} = yield* readSaved(bundle.exportFiles)
@@ -52,7 +52,7 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly Mapped[]
 }
 
 /** Returns the `nodes` limit of a storage with the names of the new cluster; empty if it had none. */
-function newNodes(settings: Settings | undefined, mapping: readonly Mapped[]): string {
+function newNodes(settings: Settings | undefined, mapping: readonly NameMapping[]): string {
   const renamed = (name: string): string => mapping.find(({from, kind}) => kind === 'node' && from === name)?.to ?? name
   return distinct(splitList(settings?.['nodes']).map((name) => renamed(name))).join(',')
 }

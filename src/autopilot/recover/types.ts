@@ -1,5 +1,5 @@
 import type {Backup} from '../catalog/selection.js'
-import type {GuestPlan, Mapped, Note} from './cluster/types.js'
+import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 
 /** The flags of a recovery. The same flags continue an interrupted run. */
 export interface RecoveryRequest {
@@ -36,7 +36,7 @@ export interface RecoveryPlan {
   readonly hasCluster: boolean
   /** The services, in the order in which they are started. */
   readonly services: readonly PlannedService[]
-  readonly mapping: readonly Mapped[]
+  readonly mapping: readonly NameMapping[]
   /** Problems that prevent the recovery from starting. */
   readonly problems: readonly Note[]
   readonly warnings: readonly Note[]
@@ -52,7 +52,7 @@ export interface StepResult {
   readonly manual?: readonly Note[]
   /** The guests and the mapping from the second planning pass, after the storages and bridges were restored. */
   readonly guests?: readonly GuestPlan[]
-  readonly mapping?: readonly Mapped[]
+  readonly mapping?: readonly NameMapping[]
   /** The run that restores the service. It is recorded before that run changes anything. */
   readonly restoreRun?: string
   /** Set if the guest already existed, so the recovery neither restored nor starts it. */

@@ -6,7 +6,7 @@ import type {Autopilot} from '../autopilot.js'
 import {lostWithAny} from '../catalog/survival.js'
 import {esxiHostname, type EsxiHost} from '../settings/esxi.js'
 import {
-  HERE,
+  THIS_MACHINE,
   HOME,
   hostLocation,
   repositoryHost,
@@ -40,7 +40,7 @@ export class Locations {
   }
 
   get here(): Location {
-    return this.#asGuest({with: [HERE, ...this.ownNodes], isElsewhere: false}, [ownName()])
+    return this.#asGuest({with: [THIS_MACHINE, ...this.ownNodes], isElsewhere: false}, [ownName()])
   }
 
   guestOf(service: ServiceSettings): Guest | undefined {
@@ -113,7 +113,7 @@ export class Locations {
 
   #ofName(name: string): Location {
     const {guests, nodes, storages} = this.cluster
-    if (name === HERE) return this.here
+    if (name === THIS_MACHINE) return this.here
     if (storages.some(({storage}) => storage === name)) return this.ofStorage(name, undefined)
     const {backup, services} = this.autopilot.settings
     const used = [this.ofFolder(backup), ...services.map((service) => this.ofService(service))]

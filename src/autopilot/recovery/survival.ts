@@ -6,8 +6,8 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import type {Autopilot} from '../autopilot.js'
 import {singlePointOfLoss, survivorOf, type LocatedReplica, type Placement, type Survivor} from '../catalog/survival.js'
 import {namedStorage} from '../destinations/proxmox-storage/storage-choice.js'
-import {isSeen, newestIntact} from '../jobs/backups.js'
-import {COMPROMISED, HERE, HOME, hostLocation, type Location} from '../settings/location.js'
+import {isRecentlyVerified, newestIntact} from '../jobs/backups.js'
+import {COMPROMISED, THIS_MACHINE, HOME, hostLocation, type Location} from '../settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
 import {isInCluster, targetsOf, type Target} from '../settings/target.js'
 import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
@@ -45,7 +45,7 @@ export class Survival {
     const unknown = ({message}: Failure): Survivor[] =>
       services.map(({name}) => ({service: name, state: 'unknown', problem: message}))
     const general = await Promise.all(
-      [HERE, HOME, COMPROMISED].map(async (lost) => {
+      [THIS_MACHINE, HOME, COMPROMISED].map(async (lost) => {
         const result = await this.#after(services, lost, cluster)
         return {lost, survivors: result.isOk() ? result.value : unknown(result.error)}
       }),
@@ -174,7 +174,7 @@ export class Survival {
       destination: destination.name,
       time: newest.time,
       location: destination.isPrimary ? implied : locations.ofCopy(destination, implied),
-      ...defined({keyLocation, unseen: isSeen(autopilot, target) ? undefined : scanProblem}),
+      ...defined({keyLocation, unseen: isRecentlyVerified(autopilot, target) ? undefined : scanProblem}),
     }
   }
 }
@@ -198,7 +198,9 @@ function knownNames(placements: readonly Placement[]): string[] {
     location,
     ...replicas.flatMap((replica) => [replica.location, replica.keyLocation]),
   ])
-  return [...new Set([HOME, HERE, COMPROMISED, ...locations.flatMap((location) => location?.with ?? [])])].sort()
+  return [
+    ...new Set([HOME, THIS_MACHINE, COMPROMISED, ...locations.flatMap((location) => location?.with ?? [])]),
+  ].sort()
 }
 
 /**
@@ -206,7 +208,7 @@ function knownNames(placements: readonly Placement[]): string[] {
  * node that it runs as.
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
-  if (lost === HERE) return [lost, ...ownNodes]
+  if (lost === THIS_MACHINE) return [lost, ...ownNodes]
   const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']
   return server === undefined ? [lost] : [lost, ...hostLocation(String(server)).with]
 }

@@ -12,10 +12,10 @@ import {tryFiles} from '../sources/unpack.js'
 import type {TestFolders} from './mounts.js'
 import {tryProject, type ProjectResult} from './project.js'
 import {recordedServices} from './recorded-services.js'
-import type {Tested, Trial} from './trial.js'
+import type {TestProof, RunningTest} from './trial.js'
 
 /** Checks the databases in a restored backup, and starts the containers of a Docker service on them. Fails with `check-failed`. */
-export function testContents(trial: Trial, {root, scratch}: Omit<TestFolders, 'databases'>): Async<Tested> {
+export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolders, 'databases'>): Async<TestProof> {
   const {autopilot, healthChecks, service, signal, warn} = trial
   const {programs, timing: clock} = autopilot
   return safeTry(async function* () {
@@ -46,7 +46,7 @@ export function testContents(trial: Trial, {root, scratch}: Omit<TestFolders, 'd
  * Returns the application recorded in a backup. An older backup has no record, so the original application is used
  * instead, because Compose must not read restored files on this machine. Returns the reason if that fails too.
  */
-function applicationOf({autopilot: {programs}, service}: Trial, root: string): Async<ApplicationRecord | string> {
+function applicationOf({autopilot: {programs}, service}: RunningTest, root: string): Async<ApplicationRecord | string> {
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {
     if (record !== undefined) return okAsync(record)
     return currentRecord(service, programs).orElse(({message}) =>

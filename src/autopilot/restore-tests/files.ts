@@ -16,7 +16,7 @@ import {removeFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
 import {tryFiles} from '../sources/unpack.js'
 import {freeBytes, isPrivate} from '../state/backup-folder.js'
 import {testContents} from './contents.js'
-import {inPhase, type Tested, type Trial} from './trial.js'
+import {inPhase, type TestProof, type RunningTest} from './trial.js'
 
 /** A restore context that records no progress, because an interrupted test starts over. */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
@@ -34,7 +34,7 @@ const FILES_PER_TURN = 200
  * Docker service. Fails with `check-failed` if the backup is faulty, with `no-capacity`, or with the failure of the
  * restore.
  */
-export function testInFolder(trial: Trial): Async<Tested> {
+export function testInFolder(trial: RunningTest): Async<TestProof> {
   const {autopilot, run, service} = trial
   return safeTry(async function* () {
     const parent = yield* parentFolder(trial).mapErr((failed) => inPhase('restore', failed))
@@ -46,7 +46,7 @@ export function testInFolder(trial: Trial): Async<Tested> {
 }
 
 /** Chooses a folder with enough free space. It must be private, because tar would follow links that others put there. */
-function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, Failure> {
+function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<string, Failure> {
   const {root} = autopilot.settings.backup
   const free = freeBytes(TEMPORARY) ?? 0
   if (sizeBytes * 2 <= free) return ok(TEMPORARY)
@@ -57,7 +57,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, F
   })
 }
 
-function restoreAndCheck(trial: Trial, folder: string): Async<Tested> {
+function restoreAndCheck(trial: RunningTest, folder: string): Async<TestProof> {
   const {autopilot, service, stopwatch} = trial
   return safeTry(async function* () {
     // Restore into a subfolder of a private folder. An archive can set the mode of its root, and other users must not
@@ -76,7 +76,7 @@ function restoreAndCheck(trial: Trial, folder: string): Async<Tested> {
   })
 }
 
-function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: string): Async<number> {
+function restoreAndCompare({autopilot, backup, open, service}: RunningTest, folder: string): Async<number> {
   const {drivers, programs} = autopilot
   return safeTry(async function* () {
     yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {mode: 0o700}))

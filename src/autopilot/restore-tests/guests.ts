@@ -3,14 +3,14 @@ import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
-import type {Baseline, Sandbox, TestGuest} from '../catalog/restorer.js'
+import type {OriginalGuestFacts, Sandbox, TestGuest} from '../catalog/restorer.js'
 import {isNotTestable, notTestable, testHistory} from '../catalog/test-outcome.js'
 import type {InsideCheck} from '../checks/kind.js'
 import {insideCheck} from '../checks/probe.js'
 import {NO_SYSTEMD, systemCheck} from '../checks/systemd.js'
 import {isShellRefused} from '../programs/guest-programs.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
-import {inPhase, type Trial} from './trial.js'
+import {inPhase, type RunningTest} from './trial.js'
 
 const BOOT_MS = 600_000
 const CHECK_MS = 300_000
@@ -20,7 +20,7 @@ const PAUSE_MS = 5000
  * Restores a backup as an isolated guest, boots it and runs its health checks. Returns the names of the passed checks.
  * Fails with `check-failed` if the guest does not boot or a check fails, or with the failure of the sandbox.
  */
-export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly string[]> {
+export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<readonly string[]> {
   const {autopilot, run, signal, stopwatch, warn} = trial
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
@@ -44,7 +44,7 @@ function bootOnlyWarning(reason: string): string {
   return `${reason}, so only its start is tested, and no health checks`
 }
 
-function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async<readonly string[]> {
+function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGuestFacts): Async<readonly string[]> {
   const {stopwatch, warn} = trial
   const lacks = guest.lacks?.join(', ') ?? ''
   // Do not blame the backup if the test guest lacks host devices: a NAS does not boot without its disks, and a Zigbee
@@ -73,9 +73,9 @@ function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async
 
 /** Waits until a shell runs in the guest. For a guest that cannot run one, returns the evidence that it has booted. */
 async function boot(
-  trial: Trial,
+  trial: RunningTest,
   guest: TestGuest,
-  {isForbidden, shell, silent}: Baseline,
+  {isForbidden, shell, silent}: OriginalGuestFacts,
 ): Promise<Result<string | undefined, Failure>> {
   if (silent !== undefined) return guest.watch(trial.signal)
   const respond = async (): Promise<Result<string | undefined, Failure>> => {
@@ -98,7 +98,7 @@ async function boot(
 }
 
 /** Returns the checks that run inside the test guest. */
-function checksOf({healthChecks, service}: Trial, failedUnits: readonly string[]): InsideCheck[] {
+function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly string[]): InsideCheck[] {
   // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
   // guest.
   const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
@@ -109,7 +109,7 @@ function checksOf({healthChecks, service}: Trial, failedUnits: readonly string[]
  * True if the previous test found no failed systemd units. That is the fallback if the original guest cannot be
  * inspected.
  */
-function hadNoFailedUnits({autopilot, service}: Trial): boolean {
+function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
   const passed = result?.['checks']
   return outcome === 'ok' && Array.isArray(passed) && passed.includes(systemCheck().name)
@@ -156,7 +156,7 @@ function withoutOriginal(failed: Failure): Failure {
 
 /** Repeats an attempt until it succeeds, unless waiting cannot help. Fails with `check-failed` and the last problem. */
 function retry<T>(
-  {autopilot, signal}: Trial,
+  {autopilot, signal}: RunningTest,
   limitMs: number,
   attempt: () => Promise<Result<T, Failure>>,
 ): Promise<Result<T, Failure>> {

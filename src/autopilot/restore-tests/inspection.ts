@@ -9,7 +9,7 @@ export const createdSchema = z.object({
     z.array(z.object({Type: z.string(), Name: z.optional(z.string()), Source: z.optional(z.string())})),
   ),
 })
-export type Created = z.infer<typeof createdSchema>
+export type CreatedContainer = z.infer<typeof createdSchema>
 
 /** The fields of `HostConfig` that give a container access to its host unless they are empty. */
 const MUST_BE_EMPTY = [
@@ -34,7 +34,10 @@ const PRIVATE_IPC: readonly unknown[] = ['', 'none', 'private', 'shareable']
  * records, so it does not depend on how Compose interprets its file.
  * @param sources the paths that may be mounted
  */
-export function breachOf(containers: readonly Created[], sources: ReadonlySet<string>): string | undefined {
+export function isolationBreach(
+  containers: readonly CreatedContainer[],
+  sources: ReadonlySet<string>,
+): string | undefined {
   const members = containers.flatMap(({Id, Name}) => [`container:${Id}`, `container:${Name.slice(1)}`])
   const networks: readonly unknown[] = ['none', ...members]
   for (const {HostConfig: host, Mounts, Name} of containers) {

@@ -21,7 +21,7 @@ import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
 import {docker, inspect} from '../sources/docker/definitions.js'
 import {tryFiles} from '../sources/unpack.js'
 import {imageFor} from './images.js'
-import {breachOf, createdSchema} from './inspection.js'
+import {isolationBreach, createdSchema} from './inspection.js'
 import {
   composeFile,
   extraCapabilities,
@@ -100,7 +100,7 @@ export function tryProject(
     // A test that was killed may have left containers.
     yield* await remove(programs)
     const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
-    const result = await withCleanup(tested, () => programs.finish(remove(programs.lasting())))
+    const result = await withCleanup(tested, () => programs.finish(remove(programs.uninterruptible())))
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
       return result.map((passed) => ({passed}))
@@ -137,7 +137,7 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
     if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
     yield* up(services, '--no-start')
     const ids = yield* docker(['ps', '--all', '--quiet', '--filter', `label=${LABEL}.project=${name}`], daemon)
-    const breach = breachOf(yield* inspect('container', ids, createdSchema, daemon), sources)
+    const breach = isolationBreach(yield* inspect('container', ids, createdSchema, daemon), sources)
     if (breach !== undefined) return fail('refused', `the containers were not started: ${breach}`)
 
     const started = await up(services, '--detach')

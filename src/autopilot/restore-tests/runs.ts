@@ -9,15 +9,15 @@ import {UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isNotTestable, NOT_TESTABLE_PREFIX, notTestable} from '../catalog/test-outcome.js'
 import {chooseBackup, openBackup} from '../jobs/backups.js'
 import {ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
-import {isAway} from '../settings/run.js'
+import {isUnreachableFailure} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, type Target} from '../settings/target.js'
 import {chooseForTest} from '../settings/test-choice.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
-import {inPhase, Stopwatch, type Tested, type TestPhase, type Trial} from './trial.js'
+import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
 
-export interface RestoreTestResult extends Tested {
+export interface RestoreTestResult extends TestProof {
   readonly service: string
   readonly run: string
   readonly backup: string
@@ -35,12 +35,12 @@ export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'
 /** Describes the result of a passed restore test, such as `works after 33s`. */
 export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds'>): string {
   const duration = formatDuration(result.seconds)
-  const limit = limitOf(result)
+  const limit = testLimitation(result)
   return limit === undefined ? `works after ${duration}` : `restored in ${duration}: ${limit}`
 }
 
 /** Says why a passed test does not prove that the service works; undefined if it does. */
-export function limitOf({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
+export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
   return partial ? 'files match, only partly tested' : undefined
 }
 
@@ -50,7 +50,7 @@ const COPY_INTERVAL = 4
 /** Runs that restore the newest backups next to the originals, without a network, and check that they work. */
 export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected readonly kind = 'restore-test'
-  protected override readonly canRepeat = true
+  protected override readonly retriesMissedSteps = true
 
   /** Returns the services to test next. */
   choose(): readonly ServiceSettings[] {
@@ -116,7 +116,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
         () => timing.now(),
         (phase) => onPhase?.(`${name}: ${phase}`),
       )
-      const trial: Trial = {
+      const trial: RunningTest = {
         autopilot,
         run,
         service,
@@ -181,7 +181,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
 /** True if a test could not run. An outage is reported by the run instead, which retries the test. */
 function isObstacle(failed: Failure): boolean {
-  return isNotTestable(failed) && !isAway(failed)
+  return isNotTestable(failed) && !isUnreachableFailure(failed)
 }
 
 /** Chooses the backup for the nth test of a service. Tests of copies rotate through the destinations. */

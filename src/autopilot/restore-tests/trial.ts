@@ -9,7 +9,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 export type TestPhase = 'boot' | 'check' | 'choose' | 'isolate' | 'restore' | 'start'
 
 /** One restore test in progress. */
-export interface Trial extends BackupData {
+export interface RunningTest extends BackupData {
   readonly autopilot: Autopilot
   readonly run: string
   readonly service: ServiceSettings
@@ -21,7 +21,7 @@ export interface Trial extends BackupData {
 }
 
 /** The result of a passed restore test. */
-export interface Tested {
+export interface TestProof {
   /** The names of the checks that passed. */
   readonly checks: readonly string[]
   /** Set if containers were not started, or a database was not checked. The warnings say why. */

@@ -1,6 +1,6 @@
 import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../channels/alert.js'
-import {monitored, silenceOf, type Monitored} from '../settings/monitored.js'
+import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'
 import type {Step} from '../state/state.js'
 
@@ -9,7 +9,7 @@ export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, kind, message, node, reason} = result
   if (typeof dependency === 'string') return alert('service_down', monitored('service', dependency), String(message))
   if (reason === 'not-connected' || reason === 'lost')
-    return alert('service_down', monitored('api'), silenceOf(String(message)))
+    return alert('service_down', monitored('api'), clusterUnreachableText(String(message)))
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
   if (kind !== 'node-offline' || typeof node !== 'string') return undefined
   return alert('node_down', monitored('node', node), `${node} is offline`)

@@ -21,7 +21,7 @@ abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
   }
 
   /** Dependencies are started before the services that need them, and stopped after them. */
-  protected override carryOut(
+  protected override executeRun(
     run: string,
     services: readonly ServiceSettings[],
     options: RunOptions,
@@ -29,7 +29,7 @@ abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
     const names = services.map(({name}) => name)
     const order = inDependencyOrder(names, this.autopilot.settings.monitoring.services)
     const sorted = services.toSorted((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
-    return super.carryOut(run, this.kind === 'start' ? sorted : sorted.toReversed(), {...options, parallel: 1})
+    return super.executeRun(run, this.kind === 'start' ? sorted : sorted.toReversed(), {...options, parallel: 1})
   }
 
   protected async work(_run: string, service: ServiceSettings): Promise<Result<PowerResult, Failure>> {

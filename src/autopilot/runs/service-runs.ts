@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
-import {isAway, newRunId, outcomeOf, type Outcome} from '../settings/run.js'
+import {isUnreachableFailure, newRunId, outcomeOf, type Outcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
 import {defined} from '../../domain/defined.js'
@@ -46,7 +46,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
   protected abstract readonly kind: RunKind
   /** True if steps that failed only because a host or storage was unreachable are retried later. */
-  protected readonly canRepeat: boolean = false
+  protected readonly retriesMissedSteps: boolean = false
   /**
    * True if a missed step sends no alert, because a separate alert fires once the last successful result is too old.
    */
@@ -66,7 +66,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   protected abstract notice(result: Result<T, Failure>, name: string): Notice | undefined
 
   async start(targets: readonly Target[], options: Options): Promise<RunResult<T>> {
-    return this.carryOut(this.plan(targets), targets, options)
+    return this.executeRun(this.plan(targets), targets, options)
   }
 
   /**
@@ -98,7 +98,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
     const open = steps.filter((step) => isOpen(step)).map(({service}) => service)
     const targets = this.targets(open)
-    return targets.isErr() ? err(targets.error) : ok(await this.carryOut(run, targets.value, options))
+    return targets.isErr() ? err(targets.error) : ok(await this.executeRun(run, targets.value, options))
   }
 
   /** Returns the outcome to record for a failed step. `resume` repeats steps whose outcome is `unknown`. */
@@ -110,7 +110,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     return failure('interrupted', `the ${this.kind} of ${name} was interrupted`)
   }
 
-  protected async carryOut(run: string, targets: readonly Target[], options: Options): Promise<RunResult<T>> {
+  protected async executeRun(run: string, targets: readonly Target[], options: Options): Promise<RunResult<T>> {
     const {state} = this.autopilot
     state.lock(run, runLockName(run))
     const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
@@ -208,7 +208,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const started = state.startStep(run, name, options.parent)
     if (started.isErr()) {
       const {details, kind, message} = started.error
-      const isMissed = this.canRepeat && options.isScheduled === true
+      const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
       // Leave a started step open for `resume`. If another process is resuming the same run, that process records the
       // result.
@@ -249,7 +249,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
         // A step with recorded progress never counts as missed, because a retry would start it from scratch.
-        const isMissed = this.canRepeat && isAway(result.error) && progress?.['phase'] === undefined
+        const isMissed =
+          this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
         const {dependency, node, reason, storage} = details ?? {}
         state.endStep(

@@ -40,7 +40,7 @@ export const pluginKeys = {
 }
 
 /** Converts a command from the config file, given as one string or as a list, to an argument list. */
-export function wordsOf(command: string | readonly string[]): readonly string[] {
+export function commandArguments(command: string | readonly string[]): readonly string[] {
   return typeof command === 'string' ? (splitCommand(command) ?? []) : command
 }
 

@@ -64,7 +64,7 @@ export function isOlder(at: number, known: Pick<Health, 'checkedAt'> | undefined
  * Computes the new health states from check results. Results older than the recorded state are ignored. A failure
  * caused by a dependency is not reported separately.
  */
-export function judge(
+export function evaluateHealth(
   all: readonly Observation[],
   before: ReadonlyMap<string, Health>,
   rules: HealthRules,

@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestsCalled, topicOf, type Guest} from '../../domain/guest.js'
+import {findGuestsByName, topicOf, type Guest} from '../../domain/guest.js'
 import {parseSelector} from '../../domain/guest/choose.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
@@ -65,7 +65,7 @@ const TYPES = dictionary<string>({vm: 'qemu', lxc: 'lxc'})
 /** True if a service in the config file selects this guest, by its VMID or else by its name. */
 export function isListedAs({name, type, vmid}: ListedService, guest: Pick<Guest, 'name' | 'type' | 'vmid'>): boolean {
   if (TYPES[type] !== guest.type) return false
-  return vmid === undefined ? guestsCalled([guest], name).length > 0 : vmid === guest.vmid
+  return vmid === undefined ? findGuestsByName([guest], name).length > 0 : vmid === guest.vmid
 }
 
 /** True if a guest's name is missing because its node is offline, as opposed to a VM that has no name. */
@@ -111,7 +111,7 @@ export function parseExcept(texts: readonly string[]): Result<(guest: SelectedGu
   const selectors = texts.filter((text) => /[=~]/.test(text))
   const isSelected = selectors.length === 0 ? ok(() => false) : parseSelector(selectors)
   return isSelected.map(
-    (matches) => (guest) => texts.some((text) => guestsCalled([guest], text).length > 0) || matches(guest),
+    (matches) => (guest) => texts.some((text) => findGuestsByName([guest], text).length > 0) || matches(guest),
   )
 }
 

@@ -11,7 +11,7 @@ export interface Location {
 }
 
 /** Location name for the machine that runs the autopilot. `HOME` names the entire home site. */
-export const HERE = 'this-computer'
+export const THIS_MACHINE = 'this-computer'
 export const HOME = 'home'
 /** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */
 export const COMPROMISED = 'compromised'
@@ -43,7 +43,7 @@ export function hostLocation(host: string): Location {
       : isLinkLocal(ip) || isUniqueLocal(ip) || HOME_NETWORKS.some((network) => contains(network, ip))
   const short = host.split('.')[0] ?? host
   return isHere
-    ? {with: [HERE], isElsewhere: false}
+    ? {with: [THIS_MACHINE], isElsewhere: false}
     : {with: ip === undefined && isNear && short !== host ? [host, short] : [host], isElsewhere: !isNear}
 }
 

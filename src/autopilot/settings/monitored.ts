@@ -49,7 +49,7 @@ export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 
  * Returns the alert text for an unreachable cluster. Removes the name of the failed API request, which means nothing to
  * the user.
  */
-export function silenceOf(message: string): string {
+export function clusterUnreachableText(message: string): string {
   return `the cluster does not answer: ${message.replace(/^Cannot [^:]*: /, '')}`
 }
 

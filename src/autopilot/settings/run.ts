@@ -18,7 +18,7 @@ const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
 ])
 
 /** True if a failure only means that a cluster, host or storage was unreachable or disconnected. */
-export function isAway({details, kind}: Failure): boolean {
+export function isUnreachableFailure({details, kind}: Failure): boolean {
   return UNREACHABLE_KINDS.has(kind) || UNREACHABLE_REASONS.has(details?.['reason'])
 }
 

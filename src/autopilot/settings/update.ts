@@ -79,7 +79,7 @@ export function minAgeOf(update: UpdateSettings | undefined, defaults: MinAges):
 }
 
 /** True for an update script without a `check` command, whose available updates cannot be listed in advance. */
-export function isBlind(update: UpdateSettings | undefined): boolean {
+export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
   return (update?.strategy === 'script' || update?.strategy === 'helper-script') && update.check === undefined
 }
 
@@ -170,7 +170,7 @@ export interface Installer {
    */
   apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
   /** How long to retry a failing `probe`, in ms. Default: as long as health checks are retried. */
-  readonly patienceMs?: number | undefined
+  readonly probeTimeoutMs?: number | undefined
   /**
    * Checks that the service is ready for its health checks after an update, for example that its guest has restarted.
    */
@@ -178,16 +178,16 @@ export interface Installer {
 }
 
 /** Creates rollback points for updates, and rolls back to them. */
-export interface Undoer {
+export interface RollbackProvider {
   /**
    * Creates a rollback point, or returns the one that this run already created. Returns undefined if the service cannot
    * have one.
    */
-  keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>>
+  createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>>
   rollBack(to: RollbackPoint): Promise<Result<void, Failure>>
   /** Lists the rollback points, newest first. */
-  waysBack(): Promise<Result<readonly RollbackPoint[], Failure>>
-  forget(to: RollbackPoint): Promise<Result<void, Failure>>
+  rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>>
+  deleteRollbackPoint(to: RollbackPoint): Promise<Result<void, Failure>>
 }
 
-export type Updater = Installer & Undoer
+export type Updater = Installer & RollbackProvider

@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {isWithin} from '../programs/paths.js'
 import {repositoryAddress} from '../settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settings/settings.js'
-import {doesAnswer} from '../state/backup-folder.js'
+import {isFolderResponsive} from '../state/backup-folder.js'
 
 /** Entries that the autopilot, Proxmox VE and filesystems create in a backup folder. */
 const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
@@ -18,7 +18,7 @@ const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
 export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
   const addresses = [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => addressOf(settings) ?? [])
   const folders = addresses.filter((address) => path.isAbsolute(address))
-  const answers = await Promise.all(folders.map((folder) => doesAnswer(folder)))
+  const answers = await Promise.all(folders.map((folder) => isFolderResponsive(folder)))
   return folders.filter((_, index) => answers[index])
 }
 

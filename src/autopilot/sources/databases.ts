@@ -110,7 +110,8 @@ export function withDatabases<T>(
     const databases = isUnsearchable ? [] : yield* found
     const described = await files.describe?.(service, programs)
     const description = described?.unwrapOr(undefined) ?? new Map<string, string>()
-    const removeStage = () => programs.lasting().run({command: 'rm', args: ['-rf', stage.folder], host: service.host})
+    const removeStage = () =>
+      programs.uninterruptible().run({command: 'rm', args: ['-rf', stage.folder], host: service.host})
     const used = yield* databases.length + description.size === 0
       ? read({folder: stage.folder, paths: [], omitted: []}).map((value) => ({value, components: []}))
       : withCleanup(captureAndUse(databases, description), removeStage)

@@ -4,7 +4,7 @@ import type {Async} from '../catalog/payload.js'
 import type {Receipt} from '../catalog/records.js'
 import {isWithin, query} from '../programs/paths.js'
 import type {Programs} from '../programs/program.js'
-import {exactly, isListed, listingProgram} from '../programs/tar.js'
+import {literalPattern, isListed, listingProgram} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {findDamage, identify, type Contents} from './hook-dumps/contents.js'
@@ -17,7 +17,14 @@ import {
   type FoundFile,
   type KnownDump,
 } from './hook-dumps/history.js'
-import {hasArchiveName, hasDumpName, isDatabaseDump, isTemporary, likelihoodOf, undated} from './hook-dumps/names.js'
+import {
+  hasArchiveName,
+  hasDumpName,
+  isDatabaseDump,
+  isTemporary,
+  likelihoodOf,
+  withoutDates,
+} from './hook-dumps/names.js'
 import type {Selection} from './selection.js'
 
 const PRINT = String.raw`-type f -printf '%T@ %s %D:%i %p\0' 2>/dev/null; true`
@@ -89,7 +96,7 @@ export function dumpComponents(
 
   function findFiles(): Async<File[]> {
     if (selection.paths.length === 0) return okAsync([])
-    const byName = known.flatMap(({name}) => ['-o', '-path', exactly(name).replaceAll(String.raw`\*`, '*')])
+    const byName = known.flatMap(({name}) => ['-o', '-path', literalPattern(name).replaceAll(String.raw`\*`, '*')])
     const args = ['sh', ...selection.paths, '(', '-newermt', `@${Math.floor(startedAt) - 1}`, ...byName, ')']
     return query(FIND, args, host, programs).map((records) => parseFiles(records))
   }
@@ -97,7 +104,7 @@ export function dumpComponents(
   /** Returns the dumps among the files that were written while `pre` ran, and the new versions of known dumps. */
   function recognize(files: readonly File[]): Async<Dump[]> {
     const changed = files.flatMap((file) => {
-      const name = undated(file.path, rootOf(file.path) ?? '')
+      const name = withoutDates(file.path, rootOf(file.path) ?? '')
       const before = known.find((dump) => dump.name === name) ?? known.find((dump) => dump.matches(file.path))
       const isNew = isFromHook(file, before) || file.modifiedAt > (before?.modifiedAt ?? Infinity)
       return isNew ? [{...file, name: before?.name ?? name, known: before, isFromHook: isFromHook(file, before)}] : []

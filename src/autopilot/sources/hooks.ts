@@ -2,7 +2,7 @@ import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {Async} from '../catalog/payload.js'
 import type {Programs} from '../programs/program.js'
-import {strictly} from '../programs/strict-shell.js'
+import {strictShellArguments} from '../programs/strict-shell.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ServiceFiles} from './kind.js'
 
@@ -26,7 +26,7 @@ export function withHooks<T>(
   async function runHook(hook: 'post' | 'pre', runner: Programs): Promise<Result<unknown, Failure>> {
     const line = service[hook]
     if (line === undefined) return ok()
-    const program = {command: 'sh', args: strictly(line, files.hookFolder?.(service)), host}
+    const program = {command: 'sh', args: strictShellArguments(line, files.hookFolder?.(service)), host}
     const ended = await runner.within(commandMs, (limited) => limited.run(program))
     return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))
   }
@@ -43,7 +43,7 @@ export function withHooks<T>(
   }
 
   async function cleanUp(): Promise<Result<unknown, Failure>> {
-    const lasting = programs.lasting()
+    const lasting = programs.uninterruptible()
     const thawed = await lasting.within(THAW_MS, async (limited) => files.thaw?.(service, limited) ?? ok())
     const posted = await runHook('post', lasting)
     return thawed.isErr() ? thawed : posted

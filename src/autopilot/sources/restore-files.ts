@@ -9,7 +9,7 @@ import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../autopilot.js'
 import {METADATA_FOLDER} from '../catalog/metadata.js'
 import {withCleanup, type Async, type Payload} from '../catalog/payload.js'
-import type {Restored, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../catalog/restorer.js'
+import type {RestoreResult, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../catalog/restorer.js'
 import {shortBackupId, UNSIGNED} from '../catalog/selection.js'
 import {DUMPS} from '../databases/manifest.js'
 import {isWithin} from '../programs/paths.js'
@@ -172,7 +172,7 @@ function checkPart({service}: Context, chosen: string, roots: readonly string[])
   return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }
 
-function restore(context: Context, request: RestoreRequest): Async<Restored & RestoredFiles> {
+function restore(context: Context, request: RestoreRequest): Async<RestoreResult & RestoredFiles> {
   const {autopilot, service} = context
   const {backup, part, target, undo} = request
   const result = resultOf(service, request)

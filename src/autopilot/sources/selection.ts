@@ -3,7 +3,7 @@ import type {Autopilot} from '../autopilot.js'
 import {DISPLACED_FOLDER} from '../catalog/metadata.js'
 import type {Async, FileTree} from '../catalog/payload.js'
 import {isWithin, query, tagged} from '../programs/paths.js'
-import {exactly} from '../programs/tar.js'
+import {literalPattern} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
 import type {ServiceFiles} from './kind.js'
@@ -52,7 +52,7 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
 
     // Wildcards match differently in find, so only plain paths are skipped.
     const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
-    const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', exactly(file)])]
+    const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)

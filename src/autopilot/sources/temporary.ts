@@ -44,7 +44,7 @@ export function processFolder({holder}: Pick<AutopilotState, 'holder'>): string 
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
   if (!fs.existsSync(folder)) return
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
-  await programs.lasting().within(UNLOCK_MS, (limited) => limited.run(unlock))
+  await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))
 }
 
 /**

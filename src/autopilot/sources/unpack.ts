@@ -1,7 +1,7 @@
 import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
-import {collector, type FileQuery} from '../catalog/destination.js'
+import {fileCollector, type FileQuery} from '../catalog/destination.js'
 import type {Async, Payload, ReadFailure, Sink, Stream} from '../catalog/payload.js'
 import type {FileEntry} from '../catalog/records.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
@@ -17,7 +17,7 @@ export function tarOf({stream}: Payload, id: string): Result<Stream, Failure> {
 
 /** Returns the files in the tar archive that `read` passes to its sink. Fails with the failure of `read`. */
 export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQuery): Async<readonly FileEntry[]> {
-  const {add, files} = collector(query)
+  const {add, files} = fileCollector(query)
   function onFile(file: FileEntry): void {
     query?.onScanned?.(file)
     add(file)

@@ -64,7 +64,7 @@ const TIMEOUT_MS = 5000
  * True if a folder's filesystem responds in time. The check runs in a child process, because access to a dead network
  * share blocks forever.
  */
-export async function doesAnswer(folder: string, timeoutMs = TIMEOUT_MS): Promise<boolean> {
+export async function isFolderResponsive(folder: string, timeoutMs = TIMEOUT_MS): Promise<boolean> {
   const probe = spawn('stat', ['-f', '--', folder], {stdio: 'ignore'})
   return new Promise((resolve) => {
     const timer = setTimeout(() => {
@@ -99,7 +99,7 @@ const MIN_FREE_SHARE = 0.05
  * Returns a warning if the next backups will not fit into a folder, and undefined if they will.
  * @param newest the newest archives, without their suffixes; undefined for a restic repository
  */
-export function lackOfRoom(root: string, newest: readonly string[] | undefined): string | undefined {
+export function lowSpaceProblem(root: string, newest: readonly string[] | undefined): string | undefined {
   try {
     const {bavail, blocks, bsize} = fs.statfsSync(root)
     const free = bavail * bsize

@@ -3,7 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {parseJson, type Database} from './database.js'
-import {holder, isAlive} from './holder.js'
+import {processIdentity, isAlive} from './holder.js'
 
 /** Where a running daemon serves its dashboard. */
 export interface DashboardAddress {
@@ -34,7 +34,7 @@ export class DaemonRecords {
       const [other] = this.#running()
       if (other !== undefined) return alreadyRunning(other, file)
       this.database.run('delete from daemons')
-      this.database.put('daemons', {holder: holder(this.processId), file})
+      this.database.put('daemons', {holder: processIdentity(this.processId), file})
       return ok(undefined)
     })
   }
@@ -43,11 +43,11 @@ export class DaemonRecords {
   setDashboard(address: DashboardAddress): void {
     const json = JSON.stringify(address)
     const sql = 'update daemons set dashboard = ? where holder = ? and dashboard is not ?'
-    this.database.run(sql, json, holder(this.processId), json)
+    this.database.run(sql, json, processIdentity(this.processId), json)
   }
 
   unregister(): void {
-    this.database.run('delete from daemons where holder = ?', holder(this.processId))
+    this.database.run('delete from daemons where holder = ?', processIdentity(this.processId))
   }
 
   /** Returns the daemon that runs a config file; undefined if there is none on this machine. */

@@ -2,14 +2,14 @@ import fs from 'node:fs'
 import os from 'node:os'
 
 /** Returns a unique ID for a process. PIDs are reused, so the ID also includes the start time and the boot ID. */
-export function holder(pid: number): string {
+export function processIdentity(pid: number): string {
   return [pid, startTime(pid), bootId()].join(' ')
 }
 
 /** True if the process with this ID (from `holder`) is still running. */
 export function isAlive(text: string): boolean {
   const pid = Number(text.split(' ')[0])
-  return text === holder(pid) && startTime(pid) !== 'ended'
+  return text === processIdentity(pid) && startTime(pid) !== 'ended'
 }
 
 /** Returns the start time of a process, or `ended`. Without /proc, the start time of a running process is `unknown`. */

@@ -8,7 +8,7 @@ import {
 } from '../settings/notification.js'
 import {defined} from '../../domain/defined.js'
 import {parseList, type Database, type Row} from './database.js'
-import {holder, isAlive} from './holder.js'
+import {processIdentity, isAlive} from './holder.js'
 
 export interface StoredNotification extends Notification {
   readonly channel: string
@@ -25,7 +25,7 @@ export interface StoredNotification extends Notification {
 }
 
 /** A state change of an alert subject, such as a service going down. */
-export interface Turn {
+export interface SubjectChange {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
@@ -50,7 +50,7 @@ export interface Subject {
   /** The subject's name as shown in alerts. */
   readonly name: string
   /** The subject's state changes, oldest first. */
-  readonly turns: readonly Turn[]
+  readonly turns: readonly SubjectChange[]
 }
 
 /** True if the latest problem of an alert subject has been resolved. */
@@ -222,7 +222,7 @@ export class Messages {
     )
     const due = waiting.filter((notification) => !busy.has(notification.channel) && !isLater(notification))
     const sql = 'update outbox set not_before = ?, holder = ? where channel = ? and id = ?'
-    const self = due.length === 0 ? null : holder(this.processId)
+    const self = due.length === 0 ? null : processIdentity(this.processId)
     for (const {channel, id} of due) this.database.run(sql, until, self, channel, id)
     this.database.run('delete from outbox where coalesce(sent_at, created_at) < ?', now - KEPT_MS)
     return due
@@ -254,7 +254,7 @@ export class Messages {
 }
 
 function subjectOf({file, key, name, turns}: Row): Subject {
-  return {key: String(key), file: String(file), name: String(name), turns: parseList<Turn>(turns)}
+  return {key: String(key), file: String(file), name: String(name), turns: parseList<SubjectChange>(turns)}
 }
 
 function notificationOf(row: Row): StoredNotification {

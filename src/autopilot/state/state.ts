@@ -7,7 +7,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
-import {holder, isAlive} from './holder.js'
+import {processIdentity, isAlive} from './holder.js'
 import {Messages} from './messages.js'
 
 /** The progress of a run for one service or other target. */
@@ -91,7 +91,7 @@ export class AutopilotState {
 
   /** The ID of this process in lock records, which `isAlive` can check. */
   get holder(): string {
-    return holder(this.processId)
+    return processIdentity(this.processId)
   }
 
   /** True if the state is in memory, and lost when this process ends. */
@@ -449,7 +449,7 @@ export class AutopilotState {
   }
 
   /** Fails with `locked` if a run is working on a service now. */
-  free(service: string): Result<void, Failure> {
+  checkUnlocked(service: string): Result<void, Failure> {
     const lock = this.database.get('select * from locks where service = ?', service)
     if (lock !== undefined && isAlive(String(lock['holder']))) {
       const [pid] = String(lock['holder']).split(' ')
@@ -466,7 +466,7 @@ export class AutopilotState {
 
   /** Locks a service for a run, if it is free. Locks of dead processes are replaced. */
   #lock(run: string, service: string): Result<void, Failure> {
-    const free = this.free(service)
+    const free = this.checkUnlocked(service)
     if (free.isErr()) return free
     for (const {holder: lockHolder} of this.database.all('select distinct holder from locks'))
       if (!isAlive(String(lockHolder))) this.database.run('delete from locks where holder = ?', lockHolder ?? null)
@@ -474,7 +474,7 @@ export class AutopilotState {
       'insert or replace into locks values (?, ?, ?, ?)',
       service,
       run,
-      holder(this.processId),
+      processIdentity(this.processId),
       this.now(),
     )
     return ok(undefined)

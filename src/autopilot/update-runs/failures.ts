@@ -32,7 +32,7 @@ export function cannotUndo(service: ServiceSettings, problem: string): Failure {
   )
 }
 
-export function undoneTooLate(name: string, problem: string, {time}: RollbackPoint): Failure {
+export function tooLateToRollBack(name: string, problem: string, {time}: RollbackPoint): Failure {
   return failure(
     'rollback-failed',
     `${name} does not work after its update of ${new Date(time).toISOString()}, which was not undone: ${problem}`,

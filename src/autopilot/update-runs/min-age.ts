@@ -2,7 +2,7 @@ import {ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {isBlind, minAgeOf, type AvailableUpdate, type Installer} from '../settings/update.js'
+import {lacksUpdateCheck, minAgeOf, type AvailableUpdate, type Installer} from '../settings/update.js'
 import {isSightingOf} from '../updates/age.js'
 
 const UNKNOWN_AGE = 'the age of the update is unknown. Set update.check, or set update.min_age to 0s'
@@ -22,7 +22,7 @@ export function findUpdates(
   const minAgeMs = ignoresAge ? 0 : minAgeOf(update, settings.updates)
   return safeTry(async function* () {
     const found = yield* await installer.available()
-    if (isBlind(update)) {
+    if (lacksUpdateCheck(update)) {
       const waiting = found.map((entry): AvailableUpdate => ({...entry, state: 'waiting', reason: UNKNOWN_AGE}))
       return ok(minAgeMs > 0 ? waiting : found)
     }

@@ -3,7 +3,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {Updater, RollbackPoint} from '../settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {momentsIn} from '../../domain/time/zone.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import {shortBackupId, type Backup} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Updaters} from '../services/updaters.js'
@@ -11,7 +11,7 @@ import type {Step} from '../state/state.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 
-export interface Return {
+export interface RollbackProgress {
   /**
    * The progress of a rollback. `rolledBack` is recorded so that a resumed run does not roll back twice, which would
    * delete newer data.
@@ -62,7 +62,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     run: string,
     service: ServiceSettings,
     updater: Updater,
-    to: Return,
+    to: RollbackProgress,
     options: RollbackOptions,
   ): Promise<Result<RestoredData | undefined, Failure>> {
     const {name} = service
@@ -87,7 +87,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const {backup} = restore
     const restored = await backups.restore(run, service, restore.run, options)
     if (restored.isErr()) return err(notRestored(backup, restored.error))
-    const problem = await this.settle(name, updater, signal)
+    const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok({backup, summary: restored.value})
       : fail('check-failed', `the service does not work with the data from before the update either: ${problem}`, {
@@ -99,7 +99,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     run: string,
     {name}: ServiceSettings,
     updater: Updater,
-    to: Return,
+    to: RollbackProgress,
     signal: AbortSignal,
   ): Promise<Result<void, Failure>> {
     const {state} = this.autopilot
@@ -110,7 +110,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
       state.setProgress(run, name, {...to, phase: 'rolledBack'})
     }
 
-    const problem = await this.settle(name, updater, signal)
+    const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok(undefined)
       : fail('check-failed', `the service does not work in its old state either: ${problem}`)
@@ -119,7 +119,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
   /**
    * Waits until a service passes several health checks in a row. Returns the last problem if it does not do so in time.
    */
-  protected async settle(name: string, updater: Updater, signal: AbortSignal): Promise<string | undefined> {
+  protected async waitUntilHealthy(name: string, updater: Updater, signal: AbortSignal): Promise<string | undefined> {
     const {timing} = this.autopilot
     const started = timing.now()
     for (let good = 0; ;) {
@@ -127,8 +127,8 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
       const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name)
       good = problem === undefined ? good + 1 : 0
       if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
-      const patienceMs = probed.isErr() ? (updater.patienceMs ?? SETTLE_MS) : SETTLE_MS
-      if (problem !== undefined && timing.now() - started > patienceMs) return problem
+      const probeTimeoutMs = probed.isErr() ? (updater.probeTimeoutMs ?? SETTLE_MS) : SETTLE_MS
+      if (problem !== undefined && timing.now() - started > probeTimeoutMs) return problem
       await timing.sleep(PAUSE_MS, signal)
     }
   }
@@ -140,7 +140,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
 
   private async unhealthy(name: string): Promise<string | undefined> {
     const checks = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
-    return checks && this.autopilot.part(Monitor).look(checks)
+    return checks && this.autopilot.part(Monitor).checkOnce(checks)
   }
 }
 
@@ -159,7 +159,7 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
 
   /** Returns the newest rollback point of a service. Fails with `not-found` if there is none. */
   async find({name}: ServiceSettings, updater: Updater): Promise<Result<RollbackPoint, Failure>> {
-    return (await updater.waysBack()).andThen(([newest]) =>
+    return (await updater.rollbackPoints()).andThen(([newest]) =>
       newest === undefined
         ? fail('not-found', `${name} has no snapshot of an update`, {
             hint: `To restore a backup instead: homelab autopilot backup restore ${name}`,
@@ -177,8 +177,11 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     options: RollbackOptions,
   ): Promise<RunResult<Rollback>> {
     const run = this.plan([service])
-    this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack: rollbackPoint} satisfies Return)
-    return this.carryOut(run, [service], options)
+    this.autopilot.state.setProgress(run, service.name, {
+      phase: 'rollBack',
+      wayBack: rollbackPoint,
+    } satisfies RollbackProgress)
+    return this.executeRun(run, [service], options)
   }
 
   protected notice(result: Result<Rollback, Failure>): Notice {
@@ -186,7 +189,7 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
       ({restored, time}): Notice => ({
         event: 'rollback_executed',
         failure: {
-          message: `rolled back to the state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
+          message: `rolled back to the state of ${zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
         },
       }),
       (failed) => ({event: 'update_failed', failure: failed}),
@@ -203,8 +206,8 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     if (updater.isErr()) return err(updater.error)
     const to =
       before !== undefined && 'phase' in before
-        ? ok(before as unknown as Return)
-        : (await this.find(service, updater.value)).map((rollbackPoint): Return => ({
+        ? ok(before as unknown as RollbackProgress)
+        : (await this.find(service, updater.value)).map((rollbackPoint): RollbackProgress => ({
             phase: 'rollBack',
             wayBack: rollbackPoint,
           }))

@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {leftOutText} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {
-  isBlind,
+  lacksUpdateCheck,
   minAgeOf,
   type Applied,
   type AvailableUpdate,
@@ -15,13 +15,13 @@ import {nextStep} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
-import {isInstallable, leftTexts, unreadFailure, updatesText} from '../updates/found.js'
+import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure, updatesText} from '../updates/found.js'
 import {HELPER_COMMAND} from '../updates/helper-script.js'
 import {counted} from '../../domain/text/lines.js'
 import {type Notice, type RunOptions} from '../runs/service-runs.js'
 import {findUpdates, forgetSightings} from './min-age.js'
-import {CheckedChanges, type Return} from './rollbacks.js'
-import {cannotUndo, notInstalled, notUndone, rolledBack, undoneTooLate} from './failures.js'
+import {CheckedChanges, type RollbackProgress} from './rollbacks.js'
+import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
 export interface UpdateOptions extends RunOptions {
@@ -45,8 +45,8 @@ export interface UpdateResult {
 }
 
 /** The progress of an update, recorded before each phase so that another process can resume the run. */
-interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<Return, 'restore'> {
-  readonly phase: 'apply' | 'validate' | Return['phase']
+interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<RollbackProgress, 'restore'> {
+  readonly phase: 'apply' | 'validate' | RollbackProgress['phase']
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
   readonly warnings?: readonly string[]
@@ -71,7 +71,7 @@ const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback 
 /** Updates services, and rolls back the update of any service that does not work afterwards. */
 export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   protected readonly kind = 'update'
-  protected override readonly canRepeat = true
+  protected override readonly retriesMissedSteps = true
 
   /** Checks a service for updates, and sends a notification if there are new ones. */
   async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
@@ -82,7 +82,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       })
     }
 
-    if (isBlind(update))
+    if (lacksUpdateCheck(update))
       return ok([
         {name: HELPER_COMMAND, state: 'not checked', reason: 'the script cannot list updates without installing them'},
       ])
@@ -91,7 +91,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
     return available.andThen((found) => {
       this.recordAvailable(name, found)
-      const unread = unreadFailure(found)
+      const unread = unreachableSourcesFailure(found)
       return unread !== undefined && found.every(({state: status}) => status === 'out of reach')
         ? err(unread)
         : ok(found)
@@ -108,7 +108,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       ({state: status}) => status !== 'on hold' && status !== 'phased' && status !== 'not checked',
     )
     const updates = known.filter(({state: status}) => status === undefined)
-    const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...leftTexts(known)]
+    const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
       if (!state.putUpdates(name, known)) return
       const step = nextStep('To install', 'autopilot', 'update', name)
@@ -120,7 +120,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   }
 
   /** Deletes expired snapshots or images of earlier updates. */
-  async tidy(service: ServiceSettings): Promise<void> {
+  async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
     const updater = await this.autopilot.part(Updaters).of(service)
     if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
   }
@@ -169,7 +169,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
 
     if (progress.phase === 'validate') {
       enter(progress, 'run health checks')
-      const problem = await this.settle(name, updater, options.signal)
+      const problem = await this.waitUntilHealthy(name, updater, options.signal)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
       const {problem: failed, wayBack} = progress
       if (problem === undefined) {
@@ -197,7 +197,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     forgetSightings(this.autopilot, name, updates)
     // Delete the snapshot if nothing was installed. Otherwise `rollback` would use it instead of the one from before
     // the last real update.
-    if (isUnchanged && wayBack !== undefined) await updater.forget(wayBack)
+    if (isUnchanged && wayBack !== undefined) await updater.deleteRollbackPoint(wayBack)
     return {
       service: name,
       run,
@@ -220,7 +220,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (wayBack === undefined) return cannotUndo(service, problem)
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
     const isLate = this.autopilot.timing.now() - (progress.begunAt ?? wayBack.time) > MAX_ROLLBACK_AGE_MS
-    if (isLate && phase === 'rollBack' && progress.restore === undefined) return undoneTooLate(name, problem, wayBack)
+    if (isLate && phase === 'rollBack' && progress.restore === undefined)
+      return tooLateToRollBack(name, problem, wayBack)
     options.onPhase?.(`${name}: undo the update`)
     const confirmRestore = async (): Promise<boolean> => !isLate
     const rollback = await this.rollBackTo(
@@ -265,10 +266,10 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     }
 
     if (updates.length === 0) {
-      const unread = unreadFailure(found)
+      const unread = unreachableSourcesFailure(found)
       if (unread !== undefined) return err(unread)
       this.recordAvailable(name, found)
-      return ok({service: name, run, updates, ...defined({warnings: nonEmpty(leftTexts(found)), waiting})})
+      return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
     }
 
     const problem = await this.problemOf(name, updater)
@@ -285,7 +286,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
     // Add warnings only for what the package manager will not report again after installing. With `min_age`, it sees
     // only the allowed versions.
-    const warnings = leftTexts(
+    const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
@@ -293,7 +294,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
 
     onPhase?.(`${name}: create a rollback point`)
-    const kept = await updater.keep(run)
+    const kept = await updater.createRollbackPoint(run)
     return kept.map((wayBack) => ({
       phase: 'apply',
       updates,
@@ -321,10 +322,10 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   /** Deletes expired rollback points. Errors are ignored, because they do not affect the update. */
   private async deleteExpiredRollbackPoints(updater: Updater): Promise<void> {
     const {settings, timing} = this.autopilot
-    const old = (await updater.waysBack())
+    const old = (await updater.rollbackPoints())
       .unwrapOr([])
       .filter(({time}) => timing.now() - time > settings.updates.keepMs)
-    for (const expired of old) await updater.forget(expired)
+    for (const expired of old) await updater.deleteRollbackPoint(expired)
   }
 }
 

@@ -4,7 +4,7 @@ import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/
  * Marks each update that is newer than `min_age` as `waiting`, and returns the first-seen times to record. A version
  * that is no longer offered is forgotten, unless a package source was unreachable.
  */
-export function ageEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
+export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')
   const sightings = new Set(isIncomplete ? rule.sightings : [])
   const updates = found.map((update) => {
@@ -22,8 +22,8 @@ export function ageEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedU
  * Applies `min_age` for an installer that cannot install updates selectively: all updates wait until the newest is old
  * enough.
  */
-export function ageTogether(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
-  const {sightings, updates} = ageEach(found, rule)
+export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
+  const {sightings, updates} = applyMinAgeToEach(found, rule)
   return {updates: delayOthers(updates, () => true), sightings}
 }
 

@@ -10,7 +10,7 @@ export function isInstallable({state}: AvailableUpdate): boolean {
 /**
  * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
  */
-export function leftTexts(found: readonly AvailableUpdate[]): string[] {
+export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string[] {
   return found.flatMap(({available, name, reason, state}) => {
     const why = reason === undefined ? '' : `: ${reason}`
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${why}`]
@@ -21,13 +21,13 @@ export function leftTexts(found: readonly AvailableUpdate[]): string[] {
 }
 
 /** Returns a failure if package sources could not be read, so that updates may be missing. */
-export function unreadFailure(found: readonly AvailableUpdate[]): Failure | undefined {
+export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Failure | undefined {
   const unread = found.filter(({state}) => state === 'out of reach')
   if (unread.length === 0) return undefined
   const isRefused = unread.some(({reason = ''}) => reason.startsWith('401'))
   return failure(
     isRefused ? 'refused' : 'unreachable',
-    `cannot check for all updates: ${leftTexts(unread).join('; ')}`,
+    `cannot check for all updates: ${skippedUpdateWarnings(unread).join('; ')}`,
     {
       ...(isRefused && {
         hint: unread.some(({name}) => name.includes('://enterprise.proxmox.com/'))

@@ -64,7 +64,7 @@ export class GuestUpdates extends Service implements Updater {
           )
   }
 
-  get patienceMs(): number | undefined {
+  get probeTimeoutMs(): number | undefined {
     return this.pve.simulatesHosts ? SIMULATED_BOOT_MS : undefined
   }
 
@@ -90,7 +90,7 @@ export class GuestUpdates extends Service implements Updater {
     return this.installer.probe()
   }
 
-  async keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
+  async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     if (!this.settings.update.snapshot) return ok(undefined)
     const name = MARK + run
     const {service} = this.settings
@@ -133,7 +133,7 @@ export class GuestUpdates extends Service implements Updater {
     })
   }
 
-  waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
+  rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return this.withGuest(async (guest) =>
       (await this.pve.service(SnapshotService).of(guest)).map(({set}) =>
         set.snapshots
@@ -146,7 +146,7 @@ export class GuestUpdates extends Service implements Updater {
     )
   }
 
-  forget({id}: RollbackPoint): Promise<Result<void, Failure>> {
+  deleteRollbackPoint({id}: RollbackPoint): Promise<Result<void, Failure>> {
     return this.withGuest((guest) => this.delete(guest, id, false))
   }
 

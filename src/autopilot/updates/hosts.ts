@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {timeOfRun} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ProgramUpdate, Undoer, Updater, RollbackPoint} from '../settings/update.js'
+import type {ProgramUpdate, RollbackProvider, Updater, RollbackPoint} from '../settings/update.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {runPlugin} from '../programs/plugin.js'
@@ -25,7 +25,7 @@ export function hostUpdater(
   update: ProgramUpdate,
   {programs, state, timing}: HostAccess,
   signal: AbortSignal | undefined,
-  snapshots?: Undoer,
+  snapshots?: RollbackProvider,
 ): Updater {
   const {host} = update
   const run = ([command = '', ...args]: readonly string[]): Promise<Result<string, Failure>> =>
@@ -38,11 +38,11 @@ export function hostUpdater(
   const undo = (): Promise<Result<unknown, Failure>> =>
     isPlugin ? runPlugin(update.plugin, {action: 'rollback', service: {name}}, programs) : run(command ?? ['false'])
   const canUndo = isPlugin || command !== undefined
-  const undoer: Undoer = snapshots ?? {
-    keep: async (id) => ok(canUndo ? rollbackPointOf(id) : undefined),
+  const undoer: RollbackProvider = snapshots ?? {
+    createRollbackPoint: async (id) => ok(canUndo ? rollbackPointOf(id) : undefined),
     rollBack: async () => (await undo()).map(() => undefined),
-    waysBack: async () => ok(canUndo ? lastUpdate(state, name) : []),
-    forget: async () => ok(undefined),
+    rollbackPoints: async () => ok(canUndo ? lastUpdate(state, name) : []),
+    deleteRollbackPoint: async () => ok(undefined),
   }
   return {
     available: () => installer.available(),
@@ -52,10 +52,10 @@ export function hostUpdater(
       (await installer.apply(id, again, only)).map((applied) =>
         applied.needsRestart ? {...applied, warnings: ['a reboot is required to complete the updates']} : applied,
       ),
-    keep: (id) => undoer.keep(id),
+    createRollbackPoint: (id) => undoer.createRollbackPoint(id),
     rollBack: (to) => undoer.rollBack(to),
-    waysBack: () => undoer.waysBack(),
-    forget: (to) => undoer.forget(to),
+    rollbackPoints: () => undoer.rollbackPoints(),
+    deleteRollbackPoint: (to) => undoer.deleteRollbackPoint(to),
   }
 }
 

@@ -15,7 +15,7 @@ import type {AgedUpdates, AgeRule, Applied, AvailableUpdate, Updater, RollbackPo
 import {failure, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Clock} from '../../domain/time/clock.js'
-import {parsed, runDocker} from '../programs/docker/containers.js'
+import {parseDockerJson, runDocker} from '../programs/docker/containers.js'
 import type {Programs} from '../programs/program.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 
@@ -139,7 +139,7 @@ export class ImageUpdates implements Updater {
     return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
   }
 
-  async keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
+  async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     const project = await this.stack.read('update')
     if (project.isErr()) return err(project.error)
     const containers = await this.stack.containers()
@@ -169,7 +169,7 @@ export class ImageUpdates implements Updater {
    * How long to retry a failing `probe`. This can be short, because `probe` itself waits for containers that are still
    * starting.
    */
-  readonly patienceMs = 30_000
+  readonly probeTimeoutMs = 30_000
 
   async probe(): Promise<Result<void, Failure>> {
     const project = await this.stack.read()
@@ -226,7 +226,7 @@ export class ImageUpdates implements Updater {
         )
   }
 
-  async waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
+  async rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return (await this.#marks('*')).map((marks) =>
       [...new Set(marks.map((mark) => mark.slice(mark.lastIndexOf(':') + 1)))]
         .map((run) => this.#rollbackPoint(run))
@@ -234,7 +234,7 @@ export class ImageUpdates implements Updater {
     )
   }
 
-  async forget({run}: RollbackPoint): Promise<Result<void, Failure>> {
+  async deleteRollbackPoint({run}: RollbackPoint): Promise<Result<void, Failure>> {
     const marks = await this.#marks(run)
     if (marks.isErr()) return err(marks.error)
     if (marks.value.length === 0) return ok(undefined)
@@ -334,7 +334,7 @@ export class ImageUpdates implements Updater {
     if (ids.length === 0) return ok(new Map())
     const printed = await this.#docker(['image', 'inspect', ...new Set(ids)])
     return printed
-      .andThen((text) => parsed(text, imagesSchema))
+      .andThen((text) => parseDockerJson(text, imagesSchema))
       .map((images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])))
   }
 

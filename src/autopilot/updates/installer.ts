@@ -1,9 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
-import {ageEach, ageTogether, delayOthers} from './age.js'
+import {applyMinAgeToEach, applyMinAgeToAll, delayOthers} from './age.js'
 import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
 import {readPackages, readProblem} from './package-report.js'
 import {APT_PREVIEW, PACKAGES} from './packages.js'
-import {isInstallable, leftTexts} from './found.js'
+import {isInstallable, skippedUpdateWarnings} from './found.js'
 import type {
   AgedUpdates,
   AgeRule,
@@ -104,8 +104,8 @@ export class ProgramInstaller implements Installer {
 
   async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
     const {strategy} = this.update
-    if (strategy !== 'apt' && strategy !== 'dnf') return ok(ageTogether(found, rule))
-    const {sightings, updates} = ageEach(found, rule)
+    if (strategy !== 'apt' && strategy !== 'dnf') return ok(applyMinAgeToAll(found, rule))
+    const {sightings, updates} = applyMinAgeToEach(found, rule)
     const allowed = updates.filter((update) => isInstallable(update))
     if (allowed.length === 0 || !updates.some(({state}) => state === 'waiting')) return ok({sightings, updates})
 
@@ -202,7 +202,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     const known = updates.isOk() ? {updates: updates.value} : {}
     const unread = found.unwrapOr([]).filter(({state}) => state === 'out of reach')
     const {log: file} = PACKAGES[strategy]
-    if (code === '0') return ok({...known, warnings: leftTexts([...left, ...unread])})
+    if (code === '0') return ok({...known, warnings: skippedUpdateWarnings([...left, ...unread])})
     const where = file === undefined ? '' : ` (log: ${file})`
     return fail('task-failed', `${this.name} failed: ${readProblem(log)}${where}`, {details: known})
   }

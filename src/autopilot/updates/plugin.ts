@@ -4,7 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {Installer} from '../settings/update.js'
-import {ageTogether} from './age.js'
+import {applyMinAgeToAll} from './age.js'
 
 /** Returns an installer that updates a service with a plugin. */
 export function pluginInstaller(plugin: Plugin, service: string, programs: Programs): Installer {
@@ -12,7 +12,7 @@ export function pluginInstaller(plugin: Plugin, service: string, programs: Progr
     runPlugin(plugin, {action, service: {name: service}}, programs)
   return {
     available: async () => (await run('updates')).map(({updates = []}) => updates.map((update) => defined(update))),
-    applyAge: async (found, rule) => ok(ageTogether(found, rule)),
+    applyAge: async (found, rule) => ok(applyMinAgeToAll(found, rule)),
     apply: async (_, again) =>
       again
         ? fail('task-failed', `plugin ${plugin.name} was interrupted`)

@@ -7,7 +7,7 @@ import {GuestService} from '../../services/lookup/guests.js'
 import type {GrantChange} from '../../services/access/grants.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {dryRunFlag, textFlag} from '../flags.js'
 
 const ONE = {exactlyOne: ['user', 'group', 'token']}
@@ -59,7 +59,7 @@ export abstract class GrantCommand extends BaseCommand {
       `${verb} ${change.role} on ${change.path} ${this.action === 'add' ? 'to' : 'from'} ${change.type} ${change.subject}`
     const created = ({subject, userCreated}: GrantChange, verb: string) =>
       userCreated === true ? `${verb} user ${subject}\n` : ''
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: (change) =>
         change.changed ? created(change, 'would create') + text(`would ${this.action}`)(change) : 'nothing to change',
       done: (change) =>

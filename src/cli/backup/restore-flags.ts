@@ -7,7 +7,7 @@ import {parseStorageMap} from '../../domain/backup/restore-plan.js'
 import type {RestoreRequest} from '../../services/backup/restore-request.js'
 import {bandwidthFlag, countFlag, duplicateFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {memoryCeilingFlag, newcomerOf} from '../placement-flags.js'
+import {memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
 
 const MIB = 1024 ** 2
 
@@ -128,7 +128,7 @@ export function restoreRequest(
     settings: {storage: storage.value, options, ...(flags.bridge !== undefined && {bridge: flags.bridge})},
     ...defined({name: flags.as, vmid: flags.vmid}),
     ...(flags.node !== undefined && flags.node !== 'auto' && {node: flags.node}),
-    ...newcomerOf(flags, context),
+    ...newGuestPlacement(flags, context),
     ...defined({
       start: flags.start,
       keepNetwork: flags['keep-network'],

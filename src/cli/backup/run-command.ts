@@ -5,7 +5,7 @@ import {BackupRunService, type BackupPreview, type BackupResult} from '../../ser
 import type {BackupRequest} from '../../services/backup/send.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOutAll} from '../change.js'
+import {runChanges} from '../change.js'
 import {dryRunFlag, parallelFlags, selectorFlags, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {BACKUP_TIMEOUT_MS, backupTimeoutFlag, backupRequest, backupRequestFlags} from './run-flags.js'
@@ -46,7 +46,7 @@ export abstract class BackupRunCommand extends BaseCommand {
     if (guests.length === 0) this.note('no guests found')
     const onBusy = (guest: Guest, upids: readonly string[]): void =>
       this.note(`${guestLabel(guest)} is waiting for other backups on ${guest.node}: ${upids.join(', ')}`)
-    return carryOutAll<Guest, Partial<BackupPreview>, BackupResult>(
+    return runChanges<Guest, Partial<BackupPreview>, BackupResult>(
       this,
       {
         targets: guests,
@@ -54,7 +54,7 @@ export abstract class BackupRunCommand extends BaseCommand {
         nameOf,
         queueOf: ({node}) => node,
         plan: async (guest) =>
-          flags['dry-run'] ? service.plan(guest, request) : service.later(guest, request, onBusy),
+          flags['dry-run'] ? service.plan(guest, request) : service.planQueued(guest, request, onBusy),
       },
       flags,
       {

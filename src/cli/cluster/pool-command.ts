@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 
 import {PoolService} from '../../services/cluster/pools.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {dryRunFlag, textsFlag} from '../flags.js'
 
 /** Adds guests and storages to a pool, or removes them. */
@@ -25,7 +25,7 @@ export abstract class PoolMembersCommand extends BaseCommand {
     const verb = this.isRemoval ? 'remove' : 'add'
     const members = ({storages, vmids}: (typeof plan)['preview']) => [...vmids, ...storages].join(', ')
     const end = `${this.isRemoval ? 'from' : 'to'} pool ${pool}`
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: (change) => (change.changed ? `would ${verb} ${members(change)} ${end}` : 'nothing to change'),
       done: (change) =>
         change.changed ? `${members(change)} ${verb.replace(/e?$/, 'ed')} ${end}` : 'nothing to change',

@@ -18,7 +18,7 @@ export interface Installed {
 }
 
 /** The user's login shell, from `$SHELL`. */
-export function usualShell({env}: AppEnvironment): Shell | undefined {
+export function loginShell({env}: AppEnvironment): Shell | undefined {
   const name = path.basename(env['SHELL'] ?? '')
   return SHELLS.find((shell) => shell === name)
 }

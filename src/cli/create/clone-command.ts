@@ -7,7 +7,7 @@ import {GuestCloneService, type ClonedGuest, type ClonePreview} from '../../serv
 import {ExistingGuests, type ExistingGuest} from '../../services/create/existing.js'
 import type {ApplyOptions} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut, applyOptions} from '../change.js'
+import {runChange, applyOptions} from '../change.js'
 import {
   countFlag,
   dryRunFlag,
@@ -18,7 +18,7 @@ import {
   warningsFlag,
   textFlag,
 } from '../flags.js'
-import {overcommitFlag, memoryCeilingFlag, newcomerOf} from '../placement-flags.js'
+import {overcommitFlag, memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
 import {createdText} from './created-text.js'
 
 /** Base of commands that clone a guest or template. */
@@ -64,7 +64,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const expected = {name: args.name, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
     const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
-      flags['if-not-exists'] ? guests.or(created, this.guestType, expected, applyOptions(this, flags)) : created
+      flags['if-not-exists'] ? guests.orExisting(created, this.guestType, expected, applyOptions(this, flags)) : created
     if (flags['if-not-exists']) {
       const existing = await this.unwrap(guests.plan(this.guestType, expected, applyOptions(this, flags)))
       for (const warning of existing?.warnings ?? []) await this.warning(warning)
@@ -79,12 +79,12 @@ export abstract class GuestCloneCommand extends BaseCommand {
       allowDuplicate: flags['allow-duplicate'],
       overcommit,
       ...defined({description, format, pool, snapshot, storage, target, vmid}),
-      ...newcomerOf(flags, await this.settings()),
+      ...newGuestPlacement(flags, await this.settings()),
     }
     const plan = await this.unwrap(orExisting((await this.use(GuestCloneService)).plan(request)))
     if (!('apply' in plan)) return this.present(plan, {text: createdText(plan)})
     const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
-    return carryOut<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
+    return runChange<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,
       planned: (preview) => `would create ${cloneText(preview)}`,
       done: (made) =>

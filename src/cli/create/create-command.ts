@@ -7,7 +7,7 @@ import type {GuestCreatePlan, GuestCreateService} from '../../services/create/cr
 import {ExistingGuests, type ExistingGuest, type ExistingPlan} from '../../services/create/existing.js'
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOutAll, applyOptions, plannedTogether} from '../change.js'
+import {runChanges, applyOptions, plannedTogether} from '../change.js'
 import {createdText, placementLines, previewText} from './created-text.js'
 
 import type {Typed} from '../ask-missing.js'
@@ -44,8 +44,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const node = /^save:(.*)/.exec(end ?? '')?.[1]
     if (node === undefined || file === undefined) return
     const {savedDefaults} = await import('./questions.js')
-    const {keepNodeDefaults} = await import('../../config/contexts.js')
-    await this.unwrap(keepNodeDefaults(this.environment, {file, name}, node, savedDefaults(answers)))
+    const {saveNodeDefaults} = await import('../../config/contexts.js')
+    await this.unwrap(saveNodeDefaults(this.environment, {file, name}, node, savedDefaults(answers)))
     this.note(`defaults of ${node} saved in ${file}`)
   }
 
@@ -74,7 +74,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const orExisting = (plan: GuestCreatePlan, {request}: GuestBatch<R>) => ({
       ...plan,
       apply: (options: ApplyOptions) =>
-        guests.or(plan.apply(options), this.guestType, service.expected(request), options),
+        guests.orExisting(plan.apply(options), this.guestType, service.expected(request), options),
     })
     const plans: Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>[] = [
       ...existing,
@@ -86,7 +86,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
         for (const line of [...placementLines(preview.placement), ...(preview.notes ?? [])])
           this.note(several ? `${preview.name}: ${line}` : line)
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (batches[0]?.request.name ?? '')
-    return carryOutAll(this, plannedTogether(plans, nameOf, several), flags, {
+    return runChanges(this, plannedTogether(plans, nameOf, several), flags, {
       progress: `create ${what}`,
       planned: previewText,
       done: createdText,

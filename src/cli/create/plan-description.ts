@@ -13,7 +13,7 @@ import type {GuestPreview} from '../../services/create/report.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
 import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 
-export interface SpecQuestion {
+export interface SpecPlanRequest {
   readonly file: string
   readonly type: GuestType
   /** Undefined for the best node. */
@@ -26,7 +26,7 @@ export interface SpecQuestion {
  * `GuestCreateService.plan`.
  */
 export function planOfSpec(
-  {ceilingPercent, file, node, type}: SpecQuestion,
+  {ceilingPercent, file, node, type}: SpecPlanRequest,
   context: ContextSettings,
   input: GuestCreateInput,
   pve: Pve,

@@ -3,7 +3,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {DevicePlan, DevicePreview} from '../../services/device/change.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut} from '../change.js'
+import {type ChangeFlags, runChange} from '../change.js'
 import {dryRunFlag, waitFlags, warningsFlag} from '../flags.js'
 import {changedText, plannedText} from './change-text.js'
 
@@ -32,7 +32,7 @@ export abstract class DeviceChangeCommand<Argv = Record<string, string>, Flags =
     const plan = await this.unwrap(this.plan(args as Argv, flags as Flags))
     const {action, key} = plan.preview
     const question = this.question(plan.preview)
-    return carryOut(this, plan, flags as ChangeFlags, {
+    return runChange(this, plan, flags as ChangeFlags, {
       progress: `${action} ${key}`,
       planned: plannedText,
       done: changedText,

@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {defined} from '../../domain/defined.js'
-import type {RequestedDisk} from '../../domain/device/wanted-disk.js'
+import type {RequestedDisk} from '../../domain/device/requested-disk.js'
 import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'

@@ -14,7 +14,7 @@ import {
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut} from '../change.js'
+import {type ChangeFlags, runChange} from '../change.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {confirmFlags, dryRunFlag} from '../flags.js'
 import {fieldFlags, ownerFlags} from './flags.js'
@@ -22,7 +22,7 @@ import {ListCommand} from '../list-command.js'
 import {asTime} from '../output/human.js'
 import {headerOf, type Column} from '../output/columns.js'
 import {secretFrom} from '../terminal/secret.js'
-import {MAY_CUT_OFF, UndoableCommand} from './undoable-command.js'
+import {LOCKOUT_WARNING, UndoableCommand} from './undoable-command.js'
 
 /** The commands of a kind of entry: each file below `commands/` names the kind and the verb. */
 
@@ -155,7 +155,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
     const questions = [question, ...(isRisky && (isApplied || question === undefined) ? [riskOf(kind, place)] : [])]
     const asked = questions.filter((entry) => entry !== undefined).join(' ')
     const make = async (guarded: typeof plan): Promise<object> => {
-      const done = await carryOut(this, guarded, flags as ChangeFlags, {
+      const done = await runChange(this, guarded, flags as ChangeFlags, {
         ...text,
         planned: (preview) =>
           [
@@ -217,7 +217,7 @@ const applyFlags = ({owner, pending}: EntryKind): Interfaces.FlagInput => ({
 function riskOf({pending}: EntryKind, place: Place): string {
   if (pending === undefined) return 'Change the firewall now?'
   if (pending === 'sdn') return 'Apply this to all nodes now?'
-  return `Apply this to ${nodeOf(place)} now? ${MAY_CUT_OFF}`
+  return `Apply this to ${nodeOf(place)} now? ${LOCKOUT_WARNING}`
 }
 
 export function createOf(kind: EntryKind) {

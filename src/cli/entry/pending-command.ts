@@ -3,10 +3,10 @@ import type {Plan} from '../../services/operation/plan.js'
 import {PendingService, type PendingPreview, type PendingResult} from '../../services/entry/pending.js'
 import {PlaceService} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut} from '../change.js'
+import {type ChangeFlags, runChange} from '../change.js'
 import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../flags.js'
 import {ownerFlags} from './flags.js'
-import {MAY_CUT_OFF} from './undoable-command.js'
+import {LOCKOUT_WARNING} from './undoable-command.js'
 
 /** Shows pending network changes, and applies or reverts them. */
 export abstract class PendingCommand extends BaseCommand {
@@ -29,10 +29,10 @@ export abstract class PendingCommand extends BaseCommand {
     const where = node === '' ? '' : ` on ${node}`
     const verb = this.isRevert ? 'Revert' : 'Apply'
     const none = `no pending changes${where}`
-    return carryOut(this, plan, flags as ChangeFlags, {
+    return runChange(this, plan, flags as ChangeFlags, {
       planned: ({changes}) => (changes.length === 0 ? none : [`Pending changes${where}:`, ...changes].join('\n')),
       done: ({changed}) => (changed ? `changes ${this.isRevert ? 'reverted' : 'applied'}${where}` : none),
-      question: `${verb} these changes${where}?${node === '' || this.isRevert ? '' : ` ${MAY_CUT_OFF}`}`,
+      question: `${verb} these changes${where}?${node === '' || this.isRevert ? '' : ` ${LOCKOUT_WARNING}`}`,
       progress: `${verb.toLowerCase()} the changes${where}`,
       nameKey: 'node',
     })

@@ -2,7 +2,7 @@ import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {stateFolder} from '../../config/locations.js'
-import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import type {Plan, TaskResult} from '../../services/operation/plan.js'
 import type {Target} from '../../services/resource/revert.js'
@@ -20,7 +20,7 @@ const HEARTBEAT_MS = 5000
 const FIREWALL_MS = 12_000
 
 /** Warning before the network of a node changes. */
-export const MAY_CUT_OFF = 'If the node becomes unreachable, you can only undo this on its local console.'
+export const LOCKOUT_WARNING = 'If the node becomes unreachable, you can only undo this on its local console.'
 
 /** A change that can block access to the server. */
 export interface RiskyChange {
@@ -148,7 +148,7 @@ export abstract class UndoableCommand extends BaseCommand {
         send({type: 'wait'})
       },
       report(result) {
-        if (result.isErr() && leavesOpen(result.error)) return
+        if (result.isErr() && isOutcomeUnknown(result.error)) return
         state = result.isOk() ? 'made' : change.isAtomic ? 'rejected' : 'stopped'
         send({type: state})
       },

@@ -5,7 +5,7 @@ import {FILE_KINDS} from '../../domain/file/file.js'
 import {VolumeFileService, type DeletedFile, type FilePreview} from '../../services/file/files.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOutAll} from '../change.js'
+import {runChanges} from '../change.js'
 import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {contentOf, placeFlags} from './flags.js'
@@ -35,7 +35,7 @@ export abstract class FileDeleteCommand extends BaseCommand {
     const several = targets.length > 1
     const {noun, plural} = FILE_KINDS[this.content]
     const service = await this.use(VolumeFileService)
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets,

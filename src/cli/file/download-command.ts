@@ -3,11 +3,11 @@ import {COMPRESSIONS, nameInUrl} from '../../domain/file/download-url.js'
 import {formatSize} from '../../domain/text/size.js'
 import {FileDownloadService, type DownloadPreview} from '../../services/file/download.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {dryRunFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {contentOf, checksumFlags, checksumFrom, placeFlags} from './flags.js'
-import {arrivedText} from './table.js'
+import {transferredText} from './table.js'
 
 export const downloadFlags = {
   ...placeFlags,
@@ -51,9 +51,9 @@ If you pass a checksum, a download that does not match is discarded. Without a c
     const {source} = parsed.args as unknown as {source: string}
     const flags = parsed.flags as unknown as DownloadFlags
     const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), source, flags))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: plannedText,
-      done: (downloaded) => arrivedText('downloaded', downloaded),
+      done: (downloaded) => transferredText('downloaded', downloaded),
       progress: `download ${plan.preview.volume} on ${plan.preview.node}`,
     })
   }

@@ -1,6 +1,6 @@
 import {formatSize} from '../../domain/text/size.js'
 import {fileLabel, type VolumeFile} from '../../domain/file/file.js'
-import type {ArrivedFile} from '../../services/file/arrival.js'
+import type {TransferredFile} from '../../services/file/arrival.js'
 import {asList, asBytes, asTime} from '../output/human.js'
 import type {Column} from '../output/columns.js'
 
@@ -16,9 +16,9 @@ export const fileColumns: readonly Column<VolumeFile>[] = [
 ]
 
 /** Describes a transferred file, e.g. `uploaded nas:iso/debian.iso, 3 GiB, sha256 9f86…`. */
-export function arrivedText(
+export function transferredText(
   verb: string,
-  file: ArrivedFile & {
+  file: TransferredFile & {
     readonly checksum?: {readonly algorithm: string; readonly value: string; readonly verified: boolean}
   },
 ): string {

@@ -3,11 +3,11 @@ import {Args, Flags} from '@oclif/core'
 import {formatSize} from '../../domain/text/size.js'
 import {FileUploadService, type UploadPreview} from '../../services/file/upload.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {dryRunFlag, fileSizeFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import {uploadSource} from '../process/upload-source.js'
 import {contentOf, checksumFlags, checksumFrom, placeFlags} from './flags.js'
-import {arrivedText} from './table.js'
+import {transferredText} from './table.js'
 
 /** Uploads a local file, or the data on stdin, to a storage. */
 export abstract class FileUploadCommand extends BaseCommand {
@@ -62,9 +62,9 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
       uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace}),
     )
     if (!plan.preview.volume.endsWith(`/${name}`)) this.note(`the file will be stored as ${plan.preview.volume}`)
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: plannedText,
-      done: (uploaded) => arrivedText(uploaded.replaced ? 'replaced' : 'uploaded', uploaded),
+      done: (uploaded) => transferredText(uploaded.replaced ? 'replaced' : 'uploaded', uploaded),
       progress: `upload ${name} (${formatSize(source.sizeBytes)})`,
     })
   }

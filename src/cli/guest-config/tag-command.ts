@@ -1,7 +1,7 @@
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {readTags, type TagEdit} from '../../domain/guest-config/tags.js'
 import {guestNoun, type Guest} from '../../domain/guest.js'
-import {chosenOneWay} from '../../domain/guest/choose.js'
+import {checkSingleSelection} from '../../domain/guest/choose.js'
 import type {ConfigChange, ConfigPreview} from '../../services/guest-config/config.js'
 import {tagUses, TagService, type TagUse} from '../../services/guest-config/tags.js'
 import {BaseCommand} from '../base-command.js'
@@ -102,7 +102,7 @@ export abstract class GuestTagListCommand extends BaseCommand<TagUse[]> {
     const {args, flags} = await this.parse(GuestTagListCommand)
     const {selector} = flags
     const names = args.name === undefined ? [] : [args.name]
-    this.unwrap(chosenOneWay({names, selectors: selector ?? [], all: false}))
+    this.unwrap(checkSingleSelection({names, selectors: selector ?? [], all: false}))
     const guests = await this.use(GuestService)
     const chosen =
       args.name === undefined

@@ -3,7 +3,7 @@ import type {Result} from 'neverthrow'
 import {nameOf, guestOnNode, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOutAll, confirm, type ChangeFlags, type PlannedTarget, type Stage} from '../change.js'
+import {runChanges, confirm, type ChangeFlags, type PlannedTarget, type Stage} from '../change.js'
 import {confirmFlags, dryRunFlag, parallelFlags, selectorFlags, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 
@@ -71,7 +71,7 @@ export abstract class GuestActionCommand<
   override async run(): Promise<object> {
     const parsed = await this.parse()
     const read = this.read(parsed.argv as string[], parsed.flags as unknown as Flags)
-    const {names, words = [], flags} = await this.tellApart(read)
+    const {names, words = [], flags} = await this.resolveArguments(read)
     this.words = words
     const selection = isSelection(flags)
     const selected = await this.unwrap(
@@ -86,7 +86,7 @@ export abstract class GuestActionCommand<
     const several = selection || names.length > 1 || guests.length !== selected.length
     if (guests.length === 0) this.note(this.noneFound())
     await this.prepare(guests, flags)
-    return carryOutAll<Guest, Preview, Change>(
+    return runChanges<Guest, Preview, Change>(
       this,
       {
         targets: guests,
@@ -131,7 +131,7 @@ export abstract class GuestActionCommand<
   }
 
   /** Like `read`, for arguments that can only be separated with the help of the cluster. */
-  protected async tellApart(read: ReadWords<Flags>): Promise<ReadWords<Flags>> {
+  protected async resolveArguments(read: ReadWords<Flags>): Promise<ReadWords<Flags>> {
     return read
   }
 

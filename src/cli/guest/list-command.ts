@@ -1,4 +1,4 @@
-import {guestNoun, wordFor, type Guest} from '../../domain/guest.js'
+import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
 import {ipsFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
@@ -22,7 +22,7 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
   protected async fetch(flags: FlagValues<typeof listFlags>) {
     const found = await this.use(GuestService)
     const listed = await found.listAmong(this.guestType, flags.selector).map(({all, guests}) => {
-      this.nameOf = (guest) => wordFor(guest, all)
+      this.nameOf = (guest) => guestArgumentFor(guest, all)
       return guests
     })
     if (!flags.ips || listed.isErr()) return listed

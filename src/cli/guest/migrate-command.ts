@@ -6,7 +6,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {MoveRequest} from '../../domain/migration/preconditions.js'
 import {formatSize} from '../../domain/text/size.js'
 import {MigrateService, type MovedGuest, type MovePreview} from '../../services/migration/migrate.js'
-import {PlacementService, type BetterPlace} from '../../services/placement/explain.js'
+import {PlacementService, type AlternativeNode} from '../../services/placement/explain.js'
 import {countFlag, durationFlag, nativeFlag, bandwidthFlag, textFlag} from '../flags.js'
 import {
   GuestActionCommand,
@@ -82,10 +82,10 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   protected readonly verb = 'move'
   protected readonly past = 'moved'
   protected override readonly ask = 'selection'
-  #places: ReadonlyMap<number, Result<BetterPlace, Failure>> = new Map()
+  #places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
 
   /** `migrate web pve2` is short for `migrate web --to pve2`, unless a guest is named pve2. */
-  protected override async tellApart(read: ReadWords<MigrateFlags>): Promise<ReadWords<MigrateFlags>> {
+  protected override async resolveArguments(read: ReadWords<MigrateFlags>): Promise<ReadWords<MigrateFlags>> {
     const {flags, names} = read
     const last = names.at(-1)
     if (last === undefined || flags.to !== AUTO || (names.length === 1 && !isSelection(flags))) return read
@@ -114,7 +114,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
     const placements = await this.use(PlacementService)
     const policy = policyOf(flags, await this.settings())
     this.#places = await this.unwrap(
-      placements.elsewhere(guests, ({status, type}) => ({
+      placements.bestOtherNodes(guests, ({status, type}) => ({
         ...policy,
         // Local disks of stopped guests and of containers are always copied; only online migrations need the flag.
         localDisks: flags['with-local-disks'] === true || type === 'lxc' || status === 'stopped',

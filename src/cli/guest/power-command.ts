@@ -70,7 +70,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
   protected override readonly ask = VERBS[this.verb][1]
 
   /** Waits long enough if a guest's own time limit exceeds the default timeout. */
-  protected override async tellApart({flags, names}: ReadWords<PowerFlags>): Promise<ReadWords<PowerFlags>> {
+  protected override async resolveArguments({flags, names}: ReadWords<PowerFlags>): Promise<ReadWords<PowerFlags>> {
     const {grace = 0, timeout = Math.max(DEFAULT_TIMEOUT_MS, grace + MARGIN_MS)} = flags
     return {names, flags: {...flags, timeout}}
   }

@@ -5,7 +5,7 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 import {ConfigService, nameKey} from '../../services/guest-config/config.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {dryRunFlag, duplicateFlag, nativeFlag, waitFlags} from '../flags.js'
 
 /** Renames a guest. Its VMID, disks and IP addresses stay the same. */
@@ -35,7 +35,7 @@ export abstract class GuestRenameCommand extends BaseCommand {
       apply: (options: Parameters<typeof plan.apply>[0]) => plan.apply(options).map((done) => ({...done, ...facts})),
     }
     const same = `${guestLabel(guest)} already has this name`
-    return carryOut(this, rename, flags, {
+    return runChange(this, rename, flags, {
       planned: () => (plan.changes ? `would rename ${guestLabel(guest)} to ${name}` : same),
       done: ({changed, pendingRestart = []}) =>
         changed

@@ -6,7 +6,7 @@ import {closest} from '../../domain/text/suggest.js'
 import {wantsJson} from '../output/format.js'
 import {reportFailure} from '../output/report.js'
 import {runtimeOf} from '../process/runtime.js'
-import {COMMAND_WORDS, READING, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
+import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
 
 /** Reports an unknown command as a usage error, with a suggestion. */
 const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
@@ -202,7 +202,8 @@ class CommandTree {
     const isProxmox = command?.id.startsWith('proxmox:') === true
     const full = isProxmox ? `proxmox ${text}` : text
     const args = Object.keys(command?.args ?? {}).map((name) => name.toUpperCase())
-    if (!READING.has(path.at(-1) ?? '')) return [full, ...(isProxmox && text === path.join(' ') ? args : [])].join(' ')
+    if (!READ_ONLY_COMMANDS.has(path.at(-1) ?? ''))
+      return [full, ...(isProxmox && text === path.join(' ') ? args : [])].join(' ')
     const list = [...path.slice(0, -1), 'list']
     if (path.at(-1) === 'show' && given.length === 0 && this.isCommand(list)) return this.#line(list.join(' '), given)
     if (text !== path.join(' ')) return full.replace('NAME', () => shellWord(given[0] ?? 'NAME'))

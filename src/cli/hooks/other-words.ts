@@ -267,7 +267,7 @@ export const TOPIC_COMMANDS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Read-only commands. Only these are suggested together with the typed arguments. */
-export const READING: ReadonlySet<string> = new Set([
+export const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
   'content',
   'coverage',
   'diff',

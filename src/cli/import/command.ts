@@ -8,7 +8,7 @@ import {VmImportService, type VmImportRequest} from '../../services/import/impor
 import {ImportSourceService} from '../../services/import/sources.js'
 import {OvaTransferService, type RemoteOva, type TransferPlan} from '../../services/import/transfer.js'
 import {BaseCommand} from '../base-command.js'
-import {applyOptions, carryOut, confirm} from '../change.js'
+import {applyOptions, runChange, confirm} from '../change.js'
 import {guestRequest} from '../create/description.js'
 import {ceilingOf} from '../placement-flags.js'
 import {IMPORT_TIMEOUT_MS, importFlags, type ImportFlags} from './flags.js'
@@ -44,7 +44,7 @@ export abstract class VmImportCommand extends BaseCommand {
     if (ova === undefined) return this.importVm(await this.findSource(wanted, flags.node), choices, flags)
     const transfer = await this.planTransfer(ova, flags)
     if (transfer.changes && flags['dry-run'])
-      return carryOut(this, transfer, flags, {planned: transferPlanText, done: () => ''})
+      return runChange(this, transfer, flags, {planned: transferPlanText, done: () => ''})
     return this.importVm(await this.transfer(transfer, flags), choices, flags)
   }
 
@@ -100,7 +100,7 @@ export abstract class VmImportCommand extends BaseCommand {
     if (Array.isArray(storages) && this.prompt.possible)
       planned = await planOn(await this.unwrap((await questions()).askStorage(storages, this.signal)))
     const plan = this.unwrap(planned)
-    return carryOut(
+    return runChange(
       this,
       plan,
       {...flags, yes: false},

@@ -2,7 +2,13 @@ import {Flags} from '@oclif/core'
 import {ok, Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {notesTemplate} from '../../domain/backup/backup.js'
-import {BACKUP_MODES, MAIL_OCCASIONS, NOTIFICATION_MODES, UNSETTABLE, type Unsettable} from '../../domain/job/job.js'
+import {
+  BACKUP_MODES,
+  MAIL_NOTIFICATION_MODES,
+  NOTIFICATION_MODES,
+  UNSETTABLE,
+  type Unsettable,
+} from '../../domain/job/job.js'
 import type {Failure} from '../../domain/failure.js'
 import type {JobRequest} from '../../services/job/request.js'
 import {choicesFlag, bandwidthFlag, textFlag} from '../flags.js'
@@ -63,7 +69,7 @@ export const jobFlags = {
   'mail-notification': Flags.string({
     description: 'Choose whether to send an email after every run of the backup job or only after a failure.',
     helpGroup: 'Notification',
-    options: [...MAIL_OCCASIONS],
+    options: [...MAIL_NOTIFICATION_MODES],
   }),
   'notification-mode': Flags.string({
     description:

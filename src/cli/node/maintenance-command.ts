@@ -4,7 +4,7 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {NodeSshService} from '../../services/node/ssh.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut} from '../change.js'
+import {type ChangeFlags, runChange} from '../change.js'
 import {dryRunFlag} from '../flags.js'
 import {nodeArgument, nodeOf} from './argument.js'
 import {Ssh} from '../shell/ssh.js'
@@ -37,7 +37,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
           hint: `To do it on ${node}: ${shellLine(words)}`,
           details: {node, ...failed.details},
         }))
-    return carryOut(this, makePlan({preview: change, apply: send}), flags as ChangeFlags, {
+    return runChange(this, makePlan({preview: change, apply: send}), flags as ChangeFlags, {
       planned: () => `would run on ${node}, ${where}`,
       progress: where,
       done: () =>

@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 
 import {NodePowerService, type NodePowerChange, type NodePowerVerb} from '../../services/node/power.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut} from '../change.js'
+import {type ChangeFlags, runChange} from '../change.js'
 import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import {nodeArgument, nodeOf, type NodeArgument} from './argument.js'
 import {journalsOf} from '../../config/drain-journals.js'
@@ -35,7 +35,7 @@ export abstract class NodePowerCommand extends BaseCommand {
     const node = await this.unwrap(nodeOf(parsed.args as NodeArgument, pve))
     const nodes = new NodePowerService(pve, journalsOf(this.environment, (await this.settings()).name))
     const {already, planned, question} = TEXTS[this.verb]
-    return carryOut(this, await this.unwrap(nodes.plan(this.verb, node, flags.force === true)), flags, {
+    return runChange(this, await this.unwrap(nodes.plan(this.verb, node, flags.force === true)), flags, {
       planned: ({changed}) => (changed ? `${planned} ${node}` : `${node} ${already}`),
       done: (done) => (done.changed ? doneText(done) : `${node} ${already}`),
       // Scripts need no --yes: the node has no running guests, or they use --force.

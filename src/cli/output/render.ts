@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import {renderFields, renderTable} from './table.js'
-import {escapeUnseen, hasUnseen, printable, printableLines} from './text-width.js'
+import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
 
 import type {Failure} from '../../domain/failure.js'
 import type {OutputFormat, View} from './format.js'
@@ -68,11 +68,11 @@ export async function render<Row>(
       const document = new Document(result, {aliasDuplicateObjects: false})
       visit(document, {
         Scalar(_, scalar) {
-          if (typeof scalar.value === 'string' && hasUnseen(scalar.value.replaceAll('\n', '')))
+          if (typeof scalar.value === 'string' && hasInvisible(scalar.value.replaceAll('\n', '')))
             scalar.type = 'QUOTE_DOUBLE'
         },
       })
-      return ok(escapeUnseen(document.toString({lineWidth: 0})))
+      return ok(escapeInvisible(document.toString({lineWidth: 0})))
     }
 
     case 'csv':
@@ -123,7 +123,7 @@ export async function stateColors(): Promise<(text: string, column: Column<never
 
 /** A JSON document for stdout. */
 export function jsonText(value: unknown): string {
-  return `${escapeUnseen(JSON.stringify(value, null, 2))}\n`
+  return `${escapeInvisible(JSON.stringify(value, null, 2))}\n`
 }
 
 /** The value that `-o name` prints for a row: the one that other commands take as their argument. */

@@ -58,7 +58,7 @@ export function printableLines(text: string): string {
  * Replaces invisible characters in JSON strings by escape sequences, which does not change their meaning. Also works for YAML
  * with double quotes.
  */
-export function escapeUnseen(json: string): string {
+export function escapeInvisible(json: string): string {
   return json.replaceAll(INVISIBLE, (c) =>
     c === '\n'
       ? c
@@ -66,7 +66,7 @@ export function escapeUnseen(json: string): string {
   )
 }
 
-export function hasUnseen(text: string): boolean {
+export function hasInvisible(text: string): boolean {
   return !isPlain(text) && text.search(INVISIBLE) !== -1
 }
 

@@ -2,8 +2,8 @@ import https from 'node:https'
 import type {IncomingMessage} from 'node:http'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
-import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
-import type {Outside} from '../../repositories/pve.js'
+import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
+import type {ExternalNetwork} from '../../repositories/pve.js'
 
 const MAX_BYTES = 4 * 2 ** 20
 const MAX_REDIRECTS = 5
@@ -16,12 +16,12 @@ interface FetcherOptions {
 }
 
 /** Reads small text files, e.g. checksums. Checks certificates, and never follows a redirect from HTTPS to HTTP. */
-export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): Outside['fetchText'] {
+export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): ExternalNetwork['fetchText'] {
   const read = async (url: string, signal: AbortSignal): Promise<Result<string, Failure>> => {
     let at = url
     for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
       const answer = await ask(at, signal, ca)
-      if (answer.isErr()) return err(signal.aborted && !isLate(signal) ? interrupted(url) : answer.error)
+      if (answer.isErr()) return err(signal.aborted && !isTimeLimitAbort(signal) ? interrupted(url) : answer.error)
       if (typeof answer.value === 'string') return ok(answer.value)
       const next = new URL(answer.value.location, at)
       const isSafe = next.protocol === 'https:' || (next.protocol === 'http:' && new URL(at).protocol === 'http:')

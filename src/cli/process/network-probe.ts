@@ -2,7 +2,7 @@ import type {ClientRequest, IncomingMessage} from 'node:http'
 import {dictionary} from '../../domain/dictionary.js'
 import type {NetworkProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
-import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
+import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
 
 /** Descriptions of socket errors. */
 const WORDS = dictionary<string>({
@@ -64,7 +64,7 @@ function settle(
     new Promise((resolve) => {
       const end = attempt(ended, (result) => {
         end()
-        resolve(isLate(ended) ? {ok: false, seen: `${label} does not answer`} : result)
+        resolve(isTimeLimitAbort(ended) ? {ok: false, seen: `${label} does not answer`} : result)
       })
     })
   return withTimeLimit(timeoutMs, begin, signal)

@@ -1,7 +1,7 @@
-import type {Outside} from '../../repositories/pve.js'
+import type {ExternalNetwork} from '../../repositories/pve.js'
 
 /** Access to the network outside the cluster; passed in, because services do no I/O. */
-export const outside: Outside = {
+export const outside: ExternalNetwork = {
   probe: {
     tcp: async (...target) => (await import('./network-probe.js')).networkProbe.tcp(...target),
     http: async (...target) => (await import('./network-probe.js')).networkProbe.http(...target),

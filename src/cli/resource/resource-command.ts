@@ -7,7 +7,7 @@ import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
 import type {ApplySettings} from '../../services/resource/kind.js'
 import {titleOf, type ResourceReport} from '../../services/resource/report.js'
-import {carryOut, type ChangeFlags} from '../change.js'
+import {runChange, type ChangeFlags} from '../change.js'
 import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
 import type {PlanFlags} from './flags.js'
@@ -90,7 +90,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.note(text)
     const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
-    const applied = (await carryOut(this, explained, flags, {
+    const applied = (await runChange(this, explained, flags, {
       planned: () => text,
       question: `${verb} these changes?${plan.destructive ? ' They delete data.' : ''}`,
       progress: 'apply the changes',

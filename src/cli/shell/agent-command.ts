@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {shellWord} from '../../domain/text/shell-words.js'
-import type {AgentAnswers, AgentQuestion} from '../../domain/shell/agent-answers.js'
+import type {AgentReplies, AgentQuery} from '../../domain/shell/agent-answers.js'
 import type {Guest} from '../../domain/guest.js'
 import {AgentService} from '../../services/shell/agent.js'
 import {BaseCommand} from '../base-command.js'
@@ -25,15 +25,15 @@ export abstract class VmAgentCommand<R extends object = object> extends BaseComm
 }
 
 /** Sends a query to the agent, and prints the reply. */
-export abstract class VmAgentQuestionCommand<Question extends AgentQuestion> extends VmAgentCommand {
+export abstract class VmAgentQueryCommand<Question extends AgentQuery> extends VmAgentCommand {
   static override args = VmAgentCommand.args
 
   protected abstract readonly question: Question
 
-  protected abstract show(answer: AgentAnswers[Question], vm: Guest): object
+  protected abstract show(answer: AgentReplies[Question], vm: Guest): object
 
   protected async notify(agent: AgentService, vm: Guest): Promise<object> {
-    return this.show(await this.unwrap(agent.ask(vm, this.question)), vm)
+    return this.show(await this.unwrap(agent.query(vm, this.question)), vm)
   }
 }
 

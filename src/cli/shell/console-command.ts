@@ -70,7 +70,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
    * Connects the terminal to a console until the session ends.
    * @param open opens the console for the arguments
    */
-  protected async sit(
+  protected async runSession(
     flags: ConsoleFlags,
     open: (service: ConsoleService) => PromiseLike<Result<WaitingConsole, Failure>>,
   ): Promise<ConsoleReport> {
@@ -80,7 +80,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
     const waiting = await this.unwrap(open(service))
     const escape = flags.stdin ? undefined : flags.escape
     const end = await this.unwrap(
-      service.visit(waiting, this.consoleStreams(streams, waiting, escape, flags.stdin), {
+      service.attach(waiting, this.consoleStreams(streams, waiting, escape, flags.stdin), {
         escape,
         lingerMs: flags.stdin ? (flags.linger ?? DEFAULT_LINGER_MS) : 0,
         signal: this.signal,
@@ -145,7 +145,7 @@ export abstract class GuestConsoleCommand extends ConsoleCommand {
   override async run(): Promise<ConsoleReport> {
     const {args, flags} = await this.parse()
     const {serial, ...values} = flags as unknown as GuestConsoleFlags
-    return this.sit(values, async (service) => {
+    return this.runSession(values, async (service) => {
       const guests = await this.use(GuestService)
       const guest = await this.unwrap(guests.find(this.guestType, String(args['name'])))
       return service.openGuest(guest, serial)

@@ -9,7 +9,7 @@ import type {ProcessEnd} from '../process/run.js'
 import type {Ssh} from './ssh.js'
 
 /** A container, and how to connect to its node. */
-export interface ContainerPlace {
+export interface ContainerConnection {
   readonly ssh: Ssh
   readonly container: Guest
   readonly target: SshTarget & {readonly user: string}
@@ -23,7 +23,7 @@ export interface ContainerPlace {
  * @returns its size in bytes
  */
 export function pushToContainer(
-  place: ContainerPlace,
+  place: ContainerConnection,
   path: string,
   content: AsyncIterable<Uint8Array>,
 ): ResultAsync<number, Failure> {
@@ -47,7 +47,11 @@ export function pushToContainer(
  * container, and otherwise like `runInContainer`.
  * @returns its size in bytes
  */
-export function pullFromContainer(place: ContainerPlace, path: string, sink: LocalSink): ResultAsync<number, Failure> {
+export function pullFromContainer(
+  place: ContainerConnection,
+  path: string,
+  sink: LocalSink,
+): ResultAsync<number, Failure> {
   let bytes = 0
   const stdout = async (chunk: Uint8Array): Promise<void> => {
     bytes += chunk.length
@@ -58,7 +62,7 @@ export function pullFromContainer(place: ContainerPlace, path: string, sink: Loc
 }
 
 function run(
-  {ssh, container, target, batch, signal}: ContainerPlace,
+  {ssh, container, target, batch, signal}: ContainerConnection,
   path: string,
   plan: Pick<ContainerRun, 'command' | 'stdin' | 'stdout'>,
 ): ResultAsync<ProcessEnd, Failure> {

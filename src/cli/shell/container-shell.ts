@@ -38,7 +38,7 @@ export function runInContainer(
 }
 
 /** Describes the connection for messages. */
-export function wayTo({node, vmid}: Guest, target: SshTarget): string {
+export function describeSshRoute({node, vmid}: Guest, target: SshTarget): string {
   return `OpenSSH to ${sshLabel(target)} (${node}), and pct exec ${vmid} there`
 }
 

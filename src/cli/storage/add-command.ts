@@ -4,7 +4,7 @@ import type {StorageValues} from '../../domain/storage/new-storage.js'
 import type {StorageTypeName} from '../../domain/storage/types.js'
 import {StorageChangeService, type AdditionPreview, type StorageOutcome} from '../../services/storage/change.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOut} from '../change.js'
+import {runChange} from '../change.js'
 import {valuesFrom, type StorageFlagValues} from './flags.js'
 import {storageSecrets} from './secrets.js'
 import {problemsOf, storageText} from './table.js'
@@ -32,7 +32,7 @@ export abstract class StorageAddCommand extends BaseCommand {
         ),
     }
     const plan = await this.unwrap(changes.planAddition({storage, type, values}, secrets, flags.parallel))
-    return carryOut(this, plan, flags, {planned: plannedText, done: doneText, problems: problemsOf})
+    return runChange(this, plan, flags, {planned: plannedText, done: doneText, problems: problemsOf})
   }
 
   /** Asks for the password if no flag gives it; undefined: no password is needed. */

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {StorageChangeService, type StorageOutcome, type SwitchPreview} from '../../services/storage/change.js'
 import {BaseCommand} from '../base-command.js'
-import {carryOutAll} from '../change.js'
+import {runChanges} from '../change.js'
 import {dryRunFlag, parallelFlags} from '../flags.js'
 import {problemsOf} from './table.js'
 
@@ -19,7 +19,7 @@ export abstract class StorageSwitchCommand extends BaseCommand {
     const targets = [...new Set(argv as string[])]
     const state = this.enabled ? 'enabled' : 'disabled'
     const changes = await this.use(StorageChangeService)
-    return carryOutAll<string, SwitchPreview, StorageOutcome>(
+    return runChanges<string, SwitchPreview, StorageOutcome>(
       this,
       {
         targets,

@@ -43,7 +43,7 @@ export interface TopState {
   /** True while the list of keys is shown. */
   readonly isHelp?: boolean
   /** The command that waits for the user's confirmation. */
-  readonly asked?: {readonly question: string; readonly errand: Errand} | undefined
+  readonly asked?: {readonly question: string; readonly errand: ForegroundCommand} | undefined
   /** VMID or UPID of the selected line. */
   readonly selected?: number | string | undefined
   /** Why the last request failed. */
@@ -51,7 +51,7 @@ export interface TopState {
 }
 
 /** Another homelab command that takes over the terminal until it ends. */
-export interface Errand {
+export interface ForegroundCommand {
   readonly id: string
   readonly argv: readonly string[]
 }
@@ -127,7 +127,7 @@ const VERBS = dictionary<readonly [verb: string, ...flags: string[]]>({
 const QUESTIONS = dictionary<string>({t: 'Shut down', p: 'Take a snapshot of'})
 
 /** Handles a key: returns a new state, a command to run, or the end. */
-export function press(state: TopState, key: string): Errand | TopState | 'quit' | 'suspend' {
+export function press(state: TopState, key: string): ForegroundCommand | TopState | 'quit' | 'suspend' {
   if (key === '\u0003') return 'quit'
   if (key === '\u001A') return 'suspend'
   if (state.asked !== undefined) return key === 'y' ? state.asked.errand : {...state, asked: undefined}

@@ -1,5 +1,5 @@
 import type {RawStreams} from '../process/runtime.js'
-import {press, withSample, type Errand, type Sample, type TopState} from './state.js'
+import {press, withSample, type ForegroundCommand, type Sample, type TopState} from './state.js'
 import {topLines} from './view.js'
 
 const EVERY_MS = 2000
@@ -11,7 +11,7 @@ const KEY = /\u001B\[\d*~|\u001B\[[A-Z]|[^]/gu
 export interface Watched {
   readonly state: TopState
   /** A command to run before the screen is redrawn; undefined at the end. */
-  readonly errand?: Errand | 'suspend'
+  readonly errand?: ForegroundCommand | 'suspend'
 }
 
 /** Shows the cluster until a key ends it or starts another command, or the signal is aborted. */
@@ -33,7 +33,7 @@ export async function watch(
   let state = first
   const over = new AbortController()
   const ended = AbortSignal.any([signal, over.signal])
-  let errand: Errand | 'suspend' | undefined
+  let errand: ForegroundCommand | 'suspend' | undefined
   const draw = (): void => {
     const lines = topLines(state, streams.size() ?? {columns: 80, rows: 24}, paint)
     void streams.write(Buffer.from(`\u001B[H${lines.map((line) => `${line}\u001B[K`).join('\r\n')}\u001B[J`))

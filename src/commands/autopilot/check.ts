@@ -34,7 +34,7 @@ export default class AutopilotCheck extends AutopilotCommand {
     const checked = await autopilot.part(Monitor).check(withDependencies(chosen, services), this.signal, {withCluster})
     this.progress.stop()
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
-    if (argv.length === 0) await this.warnOfUnlisted(autopilot)
+    if (argv.length === 0) await this.warnAboutUnlistedGuests(autopilot)
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
     const rows = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)

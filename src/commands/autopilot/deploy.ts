@@ -3,11 +3,11 @@ import {Args, type Interfaces} from '@oclif/core'
 import {DeployedAccess} from '../../autopilot/cli/deploy/access.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {Deployment, type DeployParts} from '../../autopilot/cli/deploy/deployment.js'
-import {deployFlags, OF_CONTAINER} from '../../autopilot/cli/deploy/flags.js'
+import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/cli/deploy/flags.js'
 import {grantLines, sideEffects} from '../../autopilot/cli/deploy/grant-text.js'
 import {aclOf, apiGrants} from '../../autopilot/cli/deploy/grants.js'
 import {adoptedContainer, deployedContainer} from '../../autopilot/cli/deploy/identity.js'
-import {planContainer, programFor} from '../../autopilot/cli/deploy/place.js'
+import {planContainer, programFor} from '../../autopilot/cli/deploy/container-plan.js'
 import {readNeeds} from '../../autopilot/cli/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/cli/deploy/remove.js'
 import {sshGrants, sshPlan} from '../../autopilot/cli/deploy/ssh.js'
@@ -61,7 +61,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const {adopt} = flags
     const found = await (adopt === undefined ? deployedContainer(pve, name) : adoptedContainer(pve, name, adopt))
     if (flags.remove) {
-      const settings = await this.autopilotFile()
+      const settings = await this.settingsWithGuests()
       return removeDeployment(this, await this.parts(flags), {name, found, record, settings, flags})
     }
 
@@ -75,9 +75,9 @@ export default class AutopilotDeploy extends AutopilotCommand {
   private async deploy(name: string, existing: Guest | undefined, flags: DeployFlags): Promise<object> {
     const {config, prompt, runtime, signal, environment} = this
     const program = this.unwrap(programFor(flags.program, config.root, runtime.cwd))
-    const [pve, settings, options] = [await this.pve(), await this.autopilotFile(), applyOptions(this, flags)]
+    const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
     const input = {prompt, runtime, signal, environment}
-    const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in OF_CONTAINER))
+    const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))
     const request = {...guest, name, template: flags.template}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
@@ -105,8 +105,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
       (await this.unwrap(deployedContainer(pve, name))) ??
       this.fail('not-found', `the container ${name} no longer exists`)
     // Reload the guest list: with `guests: all`, the new container is a service too.
-    this.forgetGuests()
-    const deployment = new Deployment(await this.parts(flags), await this.autopilotFile(), container)
+    this.reloadGuests()
+    const deployment = new Deployment(await this.parts(flags), await this.settingsWithGuests(), container)
     const {token, ...deployed} = await this.unwrap(deployment.install(program))
     this.progress.stop()
     for (const problem of deployed.problems) await this.warning(problem)

@@ -1,5 +1,5 @@
 import {chooseExport, readExport} from '../../autopilot/browse/exports.js'
-import {doubtsAbout, shortBackupId} from '../../autopilot/catalog/selection.js'
+import {backupWarnings, shortBackupId} from '../../autopilot/catalog/selection.js'
 import {withCopies} from '../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {readCluster} from '../../autopilot/services/cluster-export.js'
@@ -26,11 +26,11 @@ export default class AutopilotDiff extends AutopilotCommand {
   }
 
   protected override readonly needsGuests = false
-  protected override readonly unrecorded = 'this command continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotDiff)
-    const {clusterExport: service, context, file, monitoring} = await this.fileAlone()
+    const {clusterExport: service, context, file, monitoring} = await this.fileSettings()
     if (service === undefined || !monitoring.cluster) {
       return this.fail('not-found', `${file} does not export a cluster`, {
         hint: 'Set hypervisor.context, and remove backup.export_cluster: false. Then run: homelab autopilot backup run',
@@ -41,7 +41,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     const now = autopilot.timing.now()
     const since = momentAt(flags.since, now).getTime()
     const backup = await this.unwrap(chooseExport(autopilot, service, since))
-    for (const doubt of doubtsAbout(backup, now)) await this.warning(doubt)
+    for (const doubt of backupWarnings(backup, now)) await this.warning(doubt)
     const reading = {autopilot, command: this, service, flags: {}}
     const earlier = await this.unwrap(withCopies(reading, backup, (from) => readExport(autopilot, service, from)))
     const resources = changesSince(earlier, await this.unwrap(readCluster(autopilot)))

@@ -1,10 +1,10 @@
 import {Args, Flags} from '@oclif/core'
 
 import {dryRunFlag} from '../../cli/flags.js'
-import {unknownDrill, withoutPeople, DRILLS, practise, drillReportOf} from '../../autopilot/cli/drill.js'
+import {unknownDrill, withoutPeople, DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
 import {stepNames, isManual} from '../../autopilot/settings/drill.js'
 import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {sweptText} from '../../autopilot/cli/run-words.js'
+import {sweptText} from '../../autopilot/cli/run-texts.js'
 import {Drills} from '../../autopilot/drills/runs.js'
 import {runFlags} from '../../autopilot/cli/command.js'
 import {RecoveryCommand} from '../../autopilot/cli/recover/command.js'
@@ -37,7 +37,7 @@ export default class AutopilotDrill extends RecoveryCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotDrill)
-    const {drills, services} = await this.autopilotFile()
+    const {drills, services} = await this.settingsWithGuests()
     if (args.drill === RECOVERY_DRILL && !drills.some(({name}) => name === RECOVERY_DRILL)) {
       const {rehearseRecovery} = await import('../../autopilot/cli/recover/rehearse.js')
       return this.showPlan(await this.unwrap(rehearseRecovery(this.recoveryHost(), await this.open())))
@@ -59,7 +59,7 @@ export default class AutopilotDrill extends RecoveryCommand {
       autopilot,
       steps.length,
       DRILLS,
-      async (onDone, onPhase) => this.unwrap(await practise(autopilot, run, () => this.prompt, {onDone, onPhase})),
+      async (onDone, onPhase) => this.unwrap(await runDrill(autopilot, run, () => this.prompt, {onDone, onPhase})),
       () => drillReportOf(autopilot, run),
     )
   }

@@ -4,7 +4,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/cli/install.js'
 import {programEnvironment} from '../../autopilot/programs/environment.js'
 import {Programs} from '../../autopilot/programs/program.js'
-import {serveFlags, serveWords, usesTls} from '../../autopilot/cli/serve.js'
+import {serveFlags, serveArguments, usesTls} from '../../autopilot/cli/serve.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 
@@ -29,8 +29,8 @@ export default class AutopilotInstall extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotInstall)
-    const {file} = await this.fileAlone()
-    const serve = ['autopilot', 'serve', '--file', file, ...serveWords(flags, this.runtime.cwd)]
+    const {file} = await this.fileSettings()
+    const serve = ['autopilot', 'serve', '--file', file, ...serveArguments(flags, this.runtime.cwd)]
     const unit = unitFor([...ownProgram(this.config.root), ...serve], this.environment)
     const {next, text} = unit
     if (flags['dry-run'])

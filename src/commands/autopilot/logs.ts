@@ -38,7 +38,7 @@ export default class AutopilotLogs extends AutopilotCommand {
     const {args, flags} = await this.parse(AutopilotLogs)
     if (flags.follow && this.format !== 'table')
       this.fail('usage', `--follow cannot print ${this.format}`, {hint: 'Omit --follow, or use --since instead'})
-    const {services} = await this.autopilotFile()
+    const {services} = await this.settingsWithGuests()
     const [service] = args.service === undefined ? [] : await this.named(services, [args.service])
     const since = flags.since === undefined ? 0 : momentAt(flags.since, this.runtime.now()).getTime()
     const isSelected = (entry: LogEntry): boolean =>

@@ -108,7 +108,7 @@ export default class AutopilotNotify extends AutopilotCommand {
   }
 
   private async sendTest(name: string): Promise<void> {
-    const {channels, file} = await this.fileAlone()
+    const {channels, file} = await this.fileSettings()
     const channel = channels.find((known) => known.name === name)
     if (channel === undefined) {
       return this.fail('not-found', `channel "${name}" not found in ${file}`, {
@@ -119,7 +119,7 @@ export default class AutopilotNotify extends AutopilotCommand {
       })
     }
 
-    const {environment} = await this.fileAlone()
+    const {environment} = await this.fileSettings()
     const programs = new Programs(programEnvironment(this.runtime.env, environment), this.signal)
     this.unwrap(await sendTestMessage(channel, programs))
   }

@@ -1,7 +1,7 @@
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run-words.js'
+import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run-texts.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotRestoreTest extends AutopilotCommand {
@@ -16,7 +16,7 @@ export default class AutopilotRestoreTest extends AutopilotCommand {
   static override strict = false
   static override flags = {...dryRunFlag, 'poll-interval': runFlags['poll-interval']}
 
-  protected override readonly isPatient = true
+  protected override readonly runsAtLowPriority = true
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotRestoreTest)

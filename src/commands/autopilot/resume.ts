@@ -9,7 +9,7 @@ import type {RunResult} from '../../autopilot/runs/service-runs.js'
 import type {Failure} from '../../domain/failure.js'
 import type {RunKind} from '../../autopilot/state/state.js'
 import type {Autopilot} from '../../autopilot/autopilot.js'
-import {type RunWords, AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
+import {type RunTexts, AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 import {
   BACKUPS,
   COPIES,
@@ -20,7 +20,7 @@ import {
   STOPS,
   UPDATES,
   UPGRADES,
-} from '../../autopilot/cli/run-words.js'
+} from '../../autopilot/cli/run-texts.js'
 import {recoveryArguments, unfinishedRecovery} from '../../autopilot/recover/records.js'
 import {RestoreRuns} from '../../autopilot/jobs/restore.js'
 import {CopyRuns} from '../../autopilot/jobs/replicate.js'
@@ -28,8 +28,8 @@ import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
 import {StartRuns, StopRuns} from '../../autopilot/runs/power.js'
 import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
 import {UpdateRuns} from '../../autopilot/update-runs/updates.js'
-import {DRILLS, practise, drillReportOf} from '../../autopilot/cli/drill.js'
-import {upgradingNodes} from '../../autopilot/cli/nodes.js'
+import {DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
+import {nodeUpgradeService} from '../../autopilot/cli/nodes.js'
 import {NodeUpgrades} from '../../autopilot/nodes/runs.js'
 
 const RECENT_RUNS = 100
@@ -42,7 +42,7 @@ interface Resumable {
 const KINDS: Readonly<
   Record<
     Exclude<RunKind, 'drill' | 'recover' | 'upgrade'>,
-    readonly [new (autopilot: Autopilot) => Resumable, RunWords<never>]
+    readonly [new (autopilot: Autopilot) => Resumable, RunTexts<never>]
   >
 > = {
   backup: [BackupRuns, BACKUPS],
@@ -72,12 +72,12 @@ export default class AutopilotResume extends AutopilotCommand {
   }
   static override flags = runFlags
 
-  protected override readonly isPatient = true
+  protected override readonly runsAtLowPriority = true
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotResume)
     limitHeapGrowth()
-    const {state: recorded} = await this.openWith(await this.fileAlone(), 'read')
+    const {state: recorded} = await this.openWith(await this.fileSettings(), 'read')
     const recovery = unfinishedRecovery(recorded)
     if (recovery !== undefined && (args.run ?? recovery) === recovery) {
       // Hand over to `recover`, which resumes the recovery's individual restore runs in the right order.
@@ -96,7 +96,7 @@ export default class AutopilotResume extends AutopilotCommand {
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length
-    const resume = (runs: Resumable, words: RunWords<object>): Promise<object> =>
+    const resume = (runs: Resumable, words: RunTexts<object>): Promise<object> =>
       this.report(autopilot, open, words, async (onDone, onPhase) => {
         const options = {accept: false, parallel: flags.parallel, signal: this.signal, onDone, onPhase}
         return this.unwrap(await runs.resume(run, options))
@@ -106,7 +106,7 @@ export default class AutopilotResume extends AutopilotCommand {
         autopilot,
         open,
         DRILLS,
-        async (onDone, onPhase) => this.unwrap(await practise(autopilot, run, () => this.prompt, {onDone, onPhase})),
+        async (onDone, onPhase) => this.unwrap(await runDrill(autopilot, run, () => this.prompt, {onDone, onPhase})),
         () => drillReportOf(autopilot, run),
       )
     }
@@ -118,7 +118,7 @@ export default class AutopilotResume extends AutopilotCommand {
 
     if (kind === 'upgrade') {
       const context = await this.unwrap(this.clusterContext())
-      const nodes = await this.unwrap(upgradingNodes(autopilot, context, this.environment))
+      const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment))
       return resume(new NodeUpgrades(autopilot, nodes), UPGRADES)
     }
 

@@ -6,7 +6,7 @@ import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
 import {UpdateBackups} from '../../autopilot/update-runs/update-backups.js'
 import {shortBackupId, type Backup} from '../../autopilot/catalog/selection.js'
 import {asTime} from '../../cli/output/human.js'
-import {ROLLBACKS, rollbackText} from '../../autopilot/cli/run-words.js'
+import {ROLLBACKS, rollbackText} from '../../autopilot/cli/run-texts.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
 

@@ -39,7 +39,8 @@ export default class AutopilotServe extends CredentialCommand {
   static override flags = serveFlags
 
   protected override readonly needsGuests = 'later'
-  protected override readonly unrecorded = 'backups and checks continue, but updates wait and old backups are kept'
+  protected override readonly memoryFallbackNote =
+    'backups and checks continue, but updates wait and old backups are kept'
 
   private readonly daemonLog = new DaemonLog(
     () => this.runtime.now(),

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {STARTS} from '../../autopilot/cli/run-words.js'
+import {STARTS} from '../../autopilot/cli/run-texts.js'
 import {StartRuns} from '../../autopilot/runs/power.js'
 
 export default class AutopilotStart extends AutopilotCommand {
@@ -12,11 +12,11 @@ export default class AutopilotStart extends AutopilotCommand {
   static override args = {service: Args.string({description: 'Services to start.', ignoreStdin: true, required: true})}
   static override strict = false
 
-  protected override readonly unrecorded = 'this command continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotStart)
-    const services = await this.named((await this.autopilotFile()).services, argv as string[])
+    const services = await this.named((await this.settingsWithGuests()).services, argv as string[])
     const autopilot = await this.open()
     return this.report(autopilot, services.length, STARTS, (onDone) =>
       autopilot.part(StartRuns).start(services, {parallel: 1, signal: this.signal, onDone}),

@@ -59,7 +59,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (settings.approved?.isCurrent === false) this.endWith(EXIT_CODES['check-failed'])
     if (flags.lost !== undefined)
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
-    await this.warnOfUnlisted(autopilot)
+    await this.warnAboutUnlistedGuests(autopilot)
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
     await this.deliver(autopilot)
     const output = {fileWords: this.fileWords, isLocal: flags.local, isTable: this.format === 'table'}

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {STOPS} from '../../autopilot/cli/run-words.js'
+import {STOPS} from '../../autopilot/cli/run-texts.js'
 import {StopRuns} from '../../autopilot/runs/power.js'
 
 export default class AutopilotStop extends AutopilotCommand {
@@ -14,11 +14,11 @@ export default class AutopilotStop extends AutopilotCommand {
   static override args = {service: Args.string({description: 'Services to stop.', ignoreStdin: true, required: true})}
   static override strict = false
 
-  protected override readonly unrecorded = 'this command continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotStop)
-    const services = await this.named((await this.autopilotFile()).services, argv as string[])
+    const services = await this.named((await this.settingsWithGuests()).services, argv as string[])
     const autopilot = await this.open()
     return this.report(autopilot, services.length, STOPS, (onDone) =>
       autopilot.part(StopRuns).start(services, {parallel: 1, signal: this.signal, onDone}),

@@ -5,10 +5,10 @@ import {previewUpdate} from '../../autopilot/update-runs/preview.js'
 import {Updaters} from '../../autopilot/services/updaters.js'
 import {asTime} from '../../cli/output/human.js'
 import {interruptedSteps} from '../../autopilot/runs/history.js'
-import {unreadFailure} from '../../autopilot/updates/found.js'
+import {unreachableSourcesFailure} from '../../autopilot/updates/found.js'
 import {countFlag, dryRunFlag} from '../../cli/flags.js'
 import {resultsOf, exitCodeOfResults} from '../../cli/output/results.js'
-import {updatePreviewText, UPDATES} from '../../autopilot/cli/run-words.js'
+import {updatePreviewText, UPDATES} from '../../autopilot/cli/run-texts.js'
 import type {Autopilot} from '../../autopilot/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/settings/settings.js'
 import {counted} from '../../domain/text/lines.js'
@@ -42,7 +42,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotUpdate)
-    const {file, services: all} = await this.autopilotFile()
+    const {file, services: all} = await this.settingsWithGuests()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
     // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
@@ -88,7 +88,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     await this.deliver(autopilot)
     // If some package sources could not be read, show the updates found but count the check as failed.
     const outcomes = checked.map((result): TargetResult<unknown> => {
-      const error = result.ok ? unreadFailure(result.value) : undefined
+      const error = result.ok ? unreachableSourcesFailure(result.value) : undefined
       return error === undefined ? result : {target: result.target, ok: false, error}
     })
     this.endWith(exitCodeOfResults(outcomes, services.length))

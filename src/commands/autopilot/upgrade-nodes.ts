@@ -2,11 +2,11 @@ import {Args, Flags} from '@oclif/core'
 
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {previewsOf, showResults} from '../../cli/output/results.js'
-import {upgradingNodes, upgradePlanText} from '../../autopilot/cli/nodes.js'
+import {nodeUpgradeService, upgradePlanText} from '../../autopilot/cli/nodes.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {NodeUpgrades} from '../../autopilot/nodes/runs.js'
-import {UPGRADES} from '../../autopilot/cli/run-words.js'
+import {UPGRADES} from '../../autopilot/cli/run-texts.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
 
@@ -53,10 +53,10 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     }
     const autopilot = await this.open()
     const context = await this.unwrap(this.clusterContext())
-    const nodes = await this.unwrap(upgradingNodes(autopilot, context, this.environment))
+    const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment))
     const chosen = await this.unwrap(nodes.choose(argv as string[]))
     const upgrades = new NodeUpgrades(autopilot, nodes)
-    this.unwrap(upgrades.unfinished(chosen))
+    this.unwrap(upgrades.checkNoUnfinishedUpgrade(chosen))
     // Check all nodes first, so that most problems are found before anything changes.
     this.progress.start(`check ${counted(chosen.length, 'node')}`)
     const plans = await fanOut(chosen, String, (node) => nodes.plan(node, rules), {parallel: 4, signal: this.signal})

@@ -29,7 +29,7 @@ export default class AutopilotValidate extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotValidate)
-    const settings = await this.autopilotFile()
+    const settings = await this.settingsWithGuests()
     const {channels, file, services, warnings} = settings
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
     if (channels.length === 0) await this.warning(NO_CHANNEL)
@@ -50,7 +50,7 @@ export default class AutopilotValidate extends AutopilotCommand {
     }
 
     if (settings.guests !== undefined) this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster()))
-    await this.warnOfUnlisted(autopilot)
+    await this.warnAboutUnlistedGuests(autopilot)
     const {checked, details, isValid, lines} = await validateOnline(this, autopilot)
     const exitCode = isValid ? 0 : EXIT_CODES['check-failed']
     const more = {...summary, ...details}

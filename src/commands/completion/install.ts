@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import {BaseCommand} from '../../cli/base-command.js'
-import {installCompletion, usualShell, type Installed} from '../../cli/completion/install.js'
+import {installCompletion, loginShell, type Installed} from '../../cli/completion/install.js'
 import {SHELLS, type Shell} from '../../cli/completion/scripts.js'
 import {dryRunFlag} from '../../cli/flags.js'
 
@@ -20,7 +20,7 @@ export default class CompletionInstall extends BaseCommand<Installed> {
 
   override async run(): Promise<Installed> {
     const {args, flags} = await this.parse(CompletionInstall)
-    const shell = (args.shell as Shell | undefined) ?? usualShell(this.environment)
+    const shell = (args.shell as Shell | undefined) ?? loginShell(this.environment)
     if (shell === undefined) return this.fail('usage', 'unknown login shell', {hint: `name it: ${SHELLS.join(', ')}`})
     const dryRun = flags['dry-run']
     const done = this.unwrap(installCompletion(shell, this.environment, dryRun))

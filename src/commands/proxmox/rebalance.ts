@@ -1,5 +1,5 @@
 import {BaseCommand} from '../../cli/base-command.js'
-import {carryOut} from '../../cli/change.js'
+import {runChange} from '../../cli/change.js'
 import {confirmFlags, countFlag, dryRunFlag} from '../../cli/flags.js'
 import {nodeMoveFlags} from '../../cli/node/move-command.js'
 import {rebalanceTables} from '../../cli/node/rebalance-table.js'
@@ -35,7 +35,7 @@ Rebalancing moves each guest at most once, and only to a node with the storage, 
     const {flags} = await this.parse(Rebalance)
     const service = new RebalanceService(await this.pve(), policyOf(flags, await this.settings()))
     const plan = await this.unwrap(service.plan(flags['max-moves'], flags.parallel))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: planText,
       done: (done) =>
         done.balanced ? planText(done) : `${rebalanceTables(done)}\n${counted(done.moves.length)} moved`,

@@ -17,7 +17,7 @@ export interface ExcludedDisk {
  * Returns the creation time of a VM in ms since 1970, or 0 if it is unknown, as for containers. Older backups with the
  * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs.
  */
-export function madeAt({meta}: Readonly<Record<string, unknown>>): number {
+export function vmCreationTime({meta}: Readonly<Record<string, unknown>>): number {
   return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
 }
 

@@ -7,7 +7,7 @@ import {holdsDisksOf} from '../storage/storage.js'
 import {nodeNotFound} from '../node/node.js'
 
 /** Everything that decides whether a clone is possible. */
-export interface CloneQuestion {
+export interface CloneFacts {
   readonly source: Guest
   /** The configuration to clone: the current one, or that of the snapshot. */
   readonly config: Readonly<Record<string, unknown>>
@@ -21,12 +21,12 @@ export interface CloneQuestion {
  * Returns the reason why a guest cannot be cloned, based on its configuration and the cluster's resources. Undefined if
  * nothing prevents it.
  */
-export function cloneObstacle(question: CloneQuestion, resources: ClusterResources): Failure | undefined {
+export function cloneObstacle(question: CloneFacts, resources: ClusterResources): Failure | undefined {
   return cloneModeObstacle(question) ?? sourceObstacle(question, resources) ?? targetObstacle(question, resources)
 }
 
 /** Checks the kind of clone: linked or full, of the current state or of a snapshot. */
-function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneQuestion): Failure | undefined {
+function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFacts): Failure | undefined {
   const label = guestLabel(source)
   const tool = topicOf(source.type)
   if (linked && !source.template) {
@@ -72,7 +72,7 @@ function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneQue
   return undefined
 }
 
-function sourceObstacle({config, source}: CloneQuestion, {nodes}: ClusterResources): Failure | undefined {
+function sourceObstacle({config, source}: CloneFacts, {nodes}: ClusterResources): Failure | undefined {
   const label = guestLabel(source)
   const node = nodes.find((entry) => entry.node === source.node)
   if (node?.status === 'offline') {
@@ -107,7 +107,7 @@ function sourceObstacle({config, source}: CloneQuestion, {nodes}: ClusterResourc
  * Checks the target node and storage. Proxmox VE clones to another node only if both nodes can access the storage. A
  * VM's disks must already be on shared storage, regardless of `--storage`.
  */
-function targetObstacle(question: CloneQuestion, {nodes, storages}: ClusterResources): Failure | undefined {
+function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResources): Failure | undefined {
   const {config, source, storage, target = source.node} = question
   const label = guestLabel(source)
   const node = nodes.find((entry) => entry.node === target)

@@ -36,7 +36,7 @@ function disksOf({creation, setup}: Disks): readonly DiskSpec[] {
 }
 
 /** True if the spec of a new volume names no storage. */
-export function leavesStorageOpen(disks: Disks): boolean {
+export function needsDefaultStorage(disks: Disks): boolean {
   return disksOf(disks).some((spec) => spec.source.kind === 'new' && spec.storage === undefined)
 }
 

@@ -3,7 +3,7 @@ import {topicOf, guestLabel, type Guest} from '../guest.js'
 import {disksOf, type DiskLine} from './disks.js'
 
 /** A volume that is deleted with its guest. */
-export interface DoomedDisk {
+export interface DeletedVolume {
   /** Key of the disk, e.g. `scsi0`; absent if the configuration does not contain the volume. */
   readonly key?: string
   readonly volume: string
@@ -28,10 +28,10 @@ export interface DeletionChecks {
 }
 
 /** The volumes that belong to the guest itself, without ISO images, directories of the node and disks of other guests. */
-export function doomedDisks(
+export function volumesToDelete(
   guest: Pick<Guest, 'type' | 'vmid'>,
   config: Readonly<Record<string, unknown>>,
-): DoomedDisk[] {
+): DeletedVolume[] {
   const texts = Object.fromEntries(
     Object.entries(config).flatMap(([key, value]) => (typeof value === 'string' ? [[key, value]] : [])),
   )
@@ -48,7 +48,7 @@ export function ownerOf(volume: string): number | undefined {
 }
 
 /** VMIDs of linked clones that use this volume. Storages that need the base volume include it in the name (`base-9000-disk-0/vm-101-disk-0`). */
-export function builtUpon(base: string, volumes: readonly string[]): number[] {
+export function linkedCloneVmids(base: string, volumes: readonly string[]): number[] {
   const name = base.split(/[/:]/).at(-1) || base
   return volumes
     .filter((volume) => volume.split(/[/:]/).slice(0, -1).includes(name))

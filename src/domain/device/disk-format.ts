@@ -11,7 +11,7 @@ const NEW_DISK = /^(?:file=)?([A-Za-z][\w.-]*):\d+(?:\.\d+)?(?:,|$)/
  * The default format of new disks on a storage; undefined: the storage decides.
  * @param storageType `dir`, `lvmthin`, …
  */
-export function usualFormat(storageType: string | undefined): 'qcow2' | undefined {
+export function defaultDiskFormat(storageType: string | undefined): 'qcow2' | undefined {
   return FILE_STORAGES.has(storageType ?? '') ? 'qcow2' : undefined
 }
 
@@ -23,7 +23,7 @@ export function withDiskFormats<T>(
   return Object.fromEntries(
     Object.entries(options).map(([key, value]) => {
       const storage = HAS_FORMAT.test(key) && typeof value === 'string' ? NEW_DISK.exec(value)?.[1] : undefined
-      const format = usualFormat(storages.find((entry) => entry.storage === storage)?.type)
+      const format = defaultDiskFormat(storages.find((entry) => entry.storage === storage)?.type)
       return [key, format === undefined || /,format=/.test(String(value)) ? value : `${String(value)},format=${format}`]
     }),
   )

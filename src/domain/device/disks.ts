@@ -229,7 +229,7 @@ export function proxmoxSize(bytes: number): string {
  * the TPM state have only one slot each, and unused disks stay unused unless a slot is requested. Fails with
  * `already-exists` if the slot or mount path is taken, and otherwise like `freeDiskSlot`.
  */
-export function placeForReassigned(
+export function slotForReassignedDisk(
   receiver: Guest,
   settings: GuestSettings,
   disk: GuestDisk,

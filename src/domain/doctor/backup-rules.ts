@@ -1,7 +1,7 @@
 import {isByAutopilot} from '../backup/autopilot-mark.js'
 import {isUsable} from '../backup/coverage.js'
 import {isSafetyCopy} from '../backup/safety-copy.js'
-import {wordFor, type Guest} from '../guest.js'
+import {guestArgumentFor, type Guest} from '../guest.js'
 import {guestsOfJob, type BackupJob, type ReplicationRun} from '../job/job.js'
 import type {JobRun} from '../job/last-run.js'
 import {naturalOrder} from '../text/natural-order.js'
@@ -51,7 +51,7 @@ export function backupFindings({guests: all, jobs, nodes, nowMs, storages, ...fa
     options: readonly string[] = [],
   ): Diagnosis[] => {
     if (some.length === 0) return []
-    const names = some.map((guest) => wordFor(guest, all))
+    const names = some.map((guest) => guestArgumentFor(guest, all))
     const storage = bestStorage(places, new Set(some.map(({node}) => node)))
     const selection = some.length === guests.length ? ['--all'] : names
     return [
@@ -124,7 +124,7 @@ export function replicationFindings(
     return [
       {
         severity: 'error',
-        subject: guest === undefined ? String(vmid) : wordFor(guest, guests),
+        subject: guest === undefined ? String(vmid) : guestArgumentFor(guest, guests),
         message: `replication to ${target} fails`,
         evidence: [error, age].filter(Boolean).join('; '),
         fix: proxmox('api', 'post', `/nodes/${node}/replication/${id}/schedule_now`),

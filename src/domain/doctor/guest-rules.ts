@@ -1,6 +1,6 @@
 import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
-import {guestLabel, topicOf, wordFor, type Guest} from '../guest.js'
+import {guestLabel, topicOf, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
@@ -38,12 +38,12 @@ export function lockFindings(
     return [
       {
         severity: 'error',
-        subject: wordFor(guest, guests),
+        subject: guestArgumentFor(guest, guests),
         message: `locked (${lock}), but no task is running`,
         evidence: lockMeaning(lock),
         fix:
           mayUnlock && refused === undefined
-            ? proxmox('vm', 'unlock', wordFor(guest, guests))
+            ? proxmox('vm', 'unlock', guestArgumentFor(guest, guests))
             : onNode(guestCommand(guest.type, lock === 'mounted' ? 'unmount' : 'unlock', [guest.vmid]), guest.node),
       },
     ]
@@ -69,9 +69,9 @@ export function snapshotFindings(
         : [
             {
               ...rest,
-              subject: wordFor(guest, guests),
+              subject: guestArgumentFor(guest, guests),
               evidence: some.map(({createdAt = 'no date', name}) => `${name} (${createdAt.slice(0, 10)})`).join(', '),
-              fix: proxmox('snapshot', 'delete', wordFor(guest, guests), ...some.map(({name}) => name)),
+              fix: proxmox('snapshot', 'delete', guestArgumentFor(guest, guests), ...some.map(({name}) => name)),
             },
           ]
     const count = (some: readonly unknown[]) => (some.length === 1 ? 'snapshot' : `${some.length} snapshots`)
@@ -104,7 +104,8 @@ export function haFindings(
       return {
         severity: 'error',
         // Some minutes after a node has failed, the names of its guests are unknown.
-        subject: guest === undefined ? id : guest.name === undefined ? guestLabel(guest) : wordFor(guest, guests),
+        subject:
+          guest === undefined ? id : guest.name === undefined ? guestLabel(guest) : guestArgumentFor(guest, guests),
         message: state === 'error' ? 'HA has given up on it' : `HA waits for node ${node} (${state})`,
         evidence: `state ${state} on ${node}`,
         fix: state === 'error' ? proxmox('ha', 'set', String(vmid), '--state', 'disabled') : proxmox('ha', 'status'),
@@ -159,7 +160,7 @@ export function unusedDiskFindings(
     Object.entries(config)
       .filter(([key]) => /^unused\d+$/.test(key))
       .map(([key, value]) => {
-        const name = wordFor(guest, guests)
+        const name = guestArgumentFor(guest, guests)
         const size = sizes.get(String(value))
         return {
           severity: 'info',

@@ -22,7 +22,7 @@ export function applianceName(file: string): ApplianceName {
  * with `not-found` if nothing matches, and with `ambiguous-name` if several packages match.
  * @returns all files of the newest version of the package
  */
-export function appliancesCalled<A extends {readonly file: string}>(
+export function findAppliances<A extends {readonly file: string}>(
   available: readonly A[],
   desired: string,
 ): Result<readonly A[], Failure> {

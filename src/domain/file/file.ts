@@ -98,7 +98,7 @@ export function readFileVolume(
   return storage === undefined || content === undefined || name === undefined ? undefined : {storage, content, name}
 }
 
-export function filesCalled(files: readonly VolumeFile[], desired: string): VolumeFile[] {
+export function findFilesByName(files: readonly VolumeFile[], desired: string): VolumeFile[] {
   return files.filter(({name, volume}) => name === desired || volume === desired)
 }
 

@@ -14,7 +14,7 @@ export interface GuestChoice {
  * Fails with `usage` if guests are selected in more than one way, because it would be unclear whether the union or the
  * intersection is meant. The command decides what to do if no guest is selected.
  */
-export function chosenOneWay<Choice extends GuestChoice>(choice: Choice): Result<Choice, Failure> {
+export function checkSingleSelection<Choice extends GuestChoice>(choice: Choice): Result<Choice, Failure> {
   const {all, names, selectors} = choice
   const ways = [
     ...(selectors.length === 0 ? [] : [selectors.map((selector) => `-l ${selector}`).join(' ')]),

@@ -1,6 +1,6 @@
 import type {Usage} from '../guest.js'
 /** The current state of a guest as its node reports it (`GET …/status/current`). Values that Proxmox VE did not report are absent. */
-export interface GuestNow extends Usage {
+export interface CurrentGuestStatus extends Usage {
   /** `running`, `stopped`, or a state of QEMU: `paused`, `prelaunch`, `postmigrate` … */
   readonly status: string
   readonly template: boolean

@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
-import type {GuestNow} from './now.js'
+import type {CurrentGuestStatus} from './now.js'
 import {closest} from '../text/suggest.js'
 
 /** A condition to wait for. `text` is what the user wrote. */
@@ -106,7 +106,7 @@ export function checkConditions(
 }
 
 /** Checks a condition with the guest's status; undefined if that is not enough to decide. */
-export function judgeByStatus(condition: WaitCondition, now: GuestNow): Verdict | undefined {
+export function checkConditionByStatus(condition: WaitCondition, now: CurrentGuestStatus): Verdict | undefined {
   const {kind} = condition
   const {agentEnabled, lock, status} = now
   if (kind === 'url') return undefined

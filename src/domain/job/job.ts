@@ -7,7 +7,7 @@ export const BACKUP_MODES = ['snapshot', 'suspend', 'stop'] as const
 export type BackupMode = (typeof BACKUP_MODES)[number]
 /** Compression algorithms as Proxmox VE names them; `0` is none. */
 export const COMPRESSIONS = ['0', 'gzip', 'lzo', 'zstd'] as const
-export const MAIL_OCCASIONS = ['always', 'failure'] as const
+export const MAIL_NOTIFICATION_MODES = ['always', 'failure'] as const
 export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system'] as const
 
 /** The guests of a backup job: a list, all, or those of a pool. */

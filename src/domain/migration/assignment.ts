@@ -66,7 +66,7 @@ function bestScoringNode(board: ClusterCapacity, unit: MoveUnit, nodes: readonly
 }
 
 function fullestNode(board: ClusterCapacity, _: MoveUnit, nodes: readonly number[]): number | undefined {
-  return highest(nodes, (node) => -board.room(node))
+  return highest(nodes, (node) => -board.freeMemory(node))
 }
 
 /** The node with the highest value; the first one if several are equal. */
@@ -91,7 +91,7 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
     } else if (!placeByDisplacing(board, unit, places)) dropped.push(unit)
   }
 
-  for (const [unit, node] of places) board.unarrive(unit, node)
+  for (const [unit, node] of places) board.undoArrive(unit, node)
   return {places, dropped}
 }
 
@@ -99,7 +99,7 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
 function placeByDisplacing(board: ClusterCapacity, unit: MoveUnit, places: Map<MoveUnit, number>): boolean {
   for (const [other, node] of places) {
     if (unit.out[node] !== undefined) continue
-    board.unarrive(other, node)
+    board.undoArrive(other, node)
     if (board.fits(unit, node)) {
       board.arrive(unit, node)
       const elsewhere = fullestNode(board, other, fitting(board, other))
@@ -110,7 +110,7 @@ function placeByDisplacing(board: ClusterCapacity, unit: MoveUnit, places: Map<M
         return true
       }
 
-      board.unarrive(unit, node)
+      board.undoArrive(unit, node)
     }
 
     board.arrive(other, node)
@@ -134,7 +134,7 @@ function minDrops(board: ClusterCapacity, order: readonly MoveUnit[]): number {
 }
 
 function totalFreeMemory(board: ClusterCapacity): number {
-  return [...board.nodes.keys()].reduce((sum, node) => sum + Math.max(0, board.room(node)), 0)
+  return [...board.nodes.keys()].reduce((sum, node) => sum + Math.max(0, board.freeMemory(node)), 0)
 }
 
 /** Depth-first search that continues with the unit that has the fewest possible nodes. */
@@ -152,7 +152,7 @@ class Search {
   find(units: readonly MoveUnit[], drops: number): Draft | undefined {
     const found = this.#descend(units, drops)
     const draft = found ? {places: new Map(this.#places), dropped: [...this.#dropped]} : undefined
-    for (const [unit, node] of this.#places) this.board.unarrive(unit, node)
+    for (const [unit, node] of this.#places) this.board.undoArrive(unit, node)
     return draft
   }
 
@@ -176,11 +176,11 @@ class Search {
 
     const {nodes, unit} = tightest as {unit: MoveUnit; nodes: readonly number[]}
     const others = rest.filter((other) => other !== unit)
-    for (const node of [...nodes].sort((a, b) => board.room(a) - board.room(b) || a - b)) {
+    for (const node of [...nodes].sort((a, b) => board.freeMemory(a) - board.freeMemory(b) || a - b)) {
       board.arrive(unit, node)
       this.#places.set(unit, node)
       if (this.#descend(others, drops)) return true
-      board.unarrive(unit, node)
+      board.undoArrive(unit, node)
       this.#places.delete(unit)
       if (this.exhausted) return false
     }
@@ -199,12 +199,12 @@ function improveScores(board: ClusterCapacity, {dropped, places}: Draft, order: 
   for (const unit of order) {
     const node = places.get(unit)
     if (node === undefined) continue
-    board.unarrive(unit, node)
+    board.undoArrive(unit, node)
     const better = bestScoringNode(board, unit, fitting(board, unit)) ?? node
     board.arrive(unit, better)
     places.set(unit, better)
   }
 
-  for (const [unit, node] of places) board.unarrive(unit, node)
+  for (const [unit, node] of places) board.undoArrive(unit, node)
   return {places, dropped}
 }

@@ -154,7 +154,7 @@ function startObstacle(board: ClusterCapacity, guest: PlacementGuest): string | 
   const out = there === undefined ? 'no such node' : nodeObstacle(there)
   if (out !== undefined) return `${node}: ${out}`
   if (guest.lock !== undefined) return `it is locked (${guest.lock})`
-  const room = board.room(board.numberOf(node))
+  const room = board.freeMemory(board.numberOf(node))
   const need = guest.memoryBytes ?? 0
   return room >= need
     ? undefined

@@ -1,9 +1,9 @@
 import {guestLabel} from '../guest.js'
-import {anchorOf, copiedDisks, PlaceIndex, reachObstacle, type PlacementPolicy} from './reach.js'
+import {migrationBlocker, copiedDisks, PlaceIndex, reachObstacle, type PlacementPolicy} from './reach.js'
 import {haPreference} from './ha-rules.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {memoryLoad, runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
-import {freeShare, likesOf, scoreOf, type Score} from './score.js'
+import {freeShare, similarGuestsOf, scoreOf, type Score} from './score.js'
 import {formatSize} from '../text/size.js'
 
 /** Guests that move together: those that positive resource affinities tie to each other, or a single guest. */
@@ -97,7 +97,7 @@ export class ClusterCapacity {
   }
 
   /** Memory that guests can still use on a node; negative if it is already too full. */
-  room(node: number): number {
+  freeMemory(node: number): number {
     return (this.#ceiling[node] ?? Number.NEGATIVE_INFINITY) - this.load(node)
   }
 
@@ -145,7 +145,7 @@ export class ClusterCapacity {
   /** Why no guest of a unit may leave its node; undefined if all may. */
   anchor({guests}: MoveUnit): string | undefined {
     for (const guest of guests) {
-      const anchor = anchorOf(guest, this.index, this.policy)
+      const anchor = migrationBlocker(guest, this.index, this.policy)
       if (anchor !== undefined)
         return guests.length === 1 ? anchor : `HA keeps it together with ${guestLabel(guest)}: ${anchor}`
     }
@@ -168,7 +168,7 @@ export class ClusterCapacity {
     if (lack === 'memory') {
       const {memoryBytes} = unit
       const percent = Math.round(this.policy.memoryCeiling * 100)
-      return `${formatSize(Math.max(0, this.room(node)))} of memory left below ${percent}%, ${formatSize(memoryBytes)} needed`
+      return `${formatSize(Math.max(0, this.freeMemory(node)))} of memory left below ${percent}%, ${formatSize(memoryBytes)} needed`
     }
 
     if (lack === 'room') {
@@ -198,7 +198,7 @@ export class ClusterCapacity {
   }
 
   /** Undoes `arrive`. */
-  unarrive(unit: MoveUnit, node: number): void {
+  undoArrive(unit: MoveUnit, node: number): void {
     this.#count(unit, node, -1)
     for (const [storage, bytes] of unit.copies[node] ?? [])
       this.#room[node]?.set(storage, this.#free(node, storage) + bytes)
@@ -229,7 +229,7 @@ export class ClusterCapacity {
         this.#where.set(vmid, home)
       }
 
-      this.unarrive(unit, node)
+      this.undoArrive(unit, node)
     }
   }
 
@@ -267,7 +267,7 @@ export class ClusterCapacity {
     if (!this.#likesOf.has(guest.vmid)) {
       this.#likesOf.set(
         guest.vmid,
-        likesOf(guest, this.guests)?.guests.map(({vmid}) => vmid),
+        similarGuestsOf(guest, this.guests)?.guests.map(({vmid}) => vmid),
       )
     }
 
@@ -281,7 +281,7 @@ export class ClusterCapacity {
   #lack(unit: MoveUnit, node: number): number | 'blind' | 'memory' | 'none' | 'room' {
     if (unit.memoryBytes > 0) {
       if (this.#ceiling[node] === undefined) return 'blind'
-      if (this.room(node) < unit.memoryBytes) return 'memory'
+      if (this.freeMemory(node) < unit.memoryBytes) return 'memory'
     }
 
     for (const [storage, bytes] of unit.copies[node] ?? []) if (this.#free(node, storage) < bytes) return 'room'

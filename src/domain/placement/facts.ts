@@ -99,7 +99,7 @@ export function memoryLoad(
  * Returns the memory ceiling, as a fraction of the node's memory, that lets all drained guests return. May exceed 1.
  * @param bytes `memoryLoad` before the drain
  */
-export function fullAgain(
+export function returnMemoryCeiling(
   node: string,
   bytes: number,
   {guests, nodes}: Pick<PlacementFacts, 'guests' | 'nodes'>,

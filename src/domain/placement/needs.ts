@@ -5,7 +5,7 @@ import {parsePropertyString} from '../text/property-string.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import type {GuestType} from '../guest.js'
 import type {DeviceNeed, DiskNeed, GuestNeeds} from './facts.js'
-import type {RoomNeed, StorageNeed} from './new-guest.js'
+import type {VolumeSpaceNeed, StorageNeed} from './new-guest.js'
 
 const DEVICE_KEY = /^(hostpci|usb|virtiofs)\d+$/
 const KINDS = {hostpci: 'pci', usb: 'usb', virtiofs: 'dir'} as const
@@ -96,7 +96,7 @@ export function cloneNeeds(
   type: GuestType,
   config: Readonly<Record<string, unknown>>,
   {grown, linked, storage}: DiskCopies,
-): RoomNeed[] {
+): VolumeSpaceNeed[] {
   return guestNeeds(type, config)
     .disks.filter(({key, kind}) => kind === 'disk' && !key.startsWith('unused'))
     .map(({bytes = 0, key, storage: own}) => {

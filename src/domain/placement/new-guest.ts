@@ -3,13 +3,13 @@ import {rankNodes, type NodeCandidate, type NodeRequirements, type Placement} fr
 import type {NodeStorage} from '../storage/storage.js'
 
 /** New volumes on a storage. `bytes` is absent if their size is unknown, or if no volume is created. */
-export interface RoomNeed {
+export interface VolumeSpaceNeed {
   readonly storage: string
   readonly bytes?: number
 }
 
 /** A storage that the guest needs on its node, and for what content. */
-export interface StorageNeed extends RoomNeed {
+export interface StorageNeed extends VolumeSpaceNeed {
   readonly content: 'backup' | 'images' | 'import' | 'iso' | 'rootdir' | 'snippets' | 'vztmpl'
 }
 

@@ -1,11 +1,11 @@
 import type {ClusterResources} from '../cluster/resources.js'
-import {usualFormat} from '../device/disk-format.js'
+import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest, GuestType} from '../guest.js'
 import {PLACEMENT_POLICY} from './reach.js'
 import {NO_HA_RULES} from './ha-rules.js'
 import {ClusterCapacity} from './capacity.js'
 import type {PlacementGuest} from './facts.js'
-import {likesOf, nameGroup, type ScorePart} from './score.js'
+import {similarGuestsOf, nameGroup, type ScorePart} from './score.js'
 import {holdsDisksOf} from '../storage/storage.js'
 import {freeVmid, type VmidSpan} from '../guest/vmid.js'
 
@@ -115,7 +115,7 @@ function evaluateCloneNode(
     return `storage ${storage} does not allow ${typeOf(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
   if (source.node !== node && !target.shared)
     return `the template is on ${source.node}, which does not share storage ${storage}`
-  const format = requirements.format ?? (source.type === 'qemu' ? usualFormat(target.type) : undefined)
+  const format = requirements.format ?? (source.type === 'qemu' ? defaultDiskFormat(target.type) : undefined)
   return {source, storage, ...(format !== undefined && {format})}
 }
 
@@ -143,7 +143,7 @@ export function rankNodes<Extra extends object>(
     ...(requirements.memoryBytes !== undefined && {memoryBytes: requirements.memoryBytes}),
   }
   const unit = board.unit([newcomer])
-  const likes = likesOf(newcomer, resources.guests)
+  const likes = similarGuestsOf(newcomer, resources.guests)
   const used = new Set(resources.guests.map(({vmid}) => vmid))
   const candidates: (Extra & NodeCandidate)[] = []
   const rejected: Rejection[] = []
@@ -192,7 +192,7 @@ const NEW_GUEST = {
   needs: {disks: [], bridges: [], devices: [], pins: []},
 } as const satisfies PlacementGuest
 
-type SimilarGuests = ReturnType<typeof likesOf<Guest>>
+type SimilarGuests = ReturnType<typeof similarGuestsOf<Guest>>
 
 /** Why a guest cannot run on a node because a similar one is already there. */
 function spreadObstacle(node: string, {name, spread}: NodeRequirements, likes: SimilarGuests): string | undefined {

@@ -1,5 +1,5 @@
 import type {ClusterResources} from '../cluster/resources.js'
-import type {RoomNeed} from './new-guest.js'
+import type {VolumeSpaceNeed} from './new-guest.js'
 
 /** A guest that will be created. The placement of further guests takes it into account. */
 export interface PlannedGuest {
@@ -7,7 +7,7 @@ export interface PlannedGuest {
   readonly node: string
   readonly memoryBytes: number
   /** Space that its new volumes need. */
-  readonly storages: readonly RoomNeed[]
+  readonly storages: readonly VolumeSpaceNeed[]
   /** VMID of the guest, if already known. */
   readonly vmid?: number
 }
@@ -47,7 +47,7 @@ export function withPlanned(
 }
 
 /** Space that guests planned earlier will use on a node's storages. */
-export function promisedOn(node: string, {storages}: Pick<ClusterResources, 'storages'>): RoomNeed[] {
+export function reservedSpaceOn(node: string, {storages}: Pick<ClusterResources, 'storages'>): VolumeSpaceNeed[] {
   return storages
     .filter((entry) => entry.node === node && entry.promisedBytes !== undefined)
     .map(({promisedBytes = 0, storage}) => ({storage, bytes: promisedBytes}))

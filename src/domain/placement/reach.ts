@@ -66,7 +66,11 @@ export class PlaceIndex {
 }
 
 /** Why a guest cannot leave its node, whatever the target; undefined if it can. */
-export function anchorOf(guest: PlacementGuest, index: PlaceIndex, policy: PlacementPolicy): string | undefined {
+export function migrationBlocker(
+  guest: PlacementGuest,
+  index: PlaceIndex,
+  policy: PlacementPolicy,
+): string | undefined {
   if (guest.template) return 'it is a template'
   const home = index.node(guest.node)
   if (home === undefined || home.status !== 'online') return `its node ${guest.node} is not online`
@@ -80,7 +84,7 @@ export function anchorOf(guest: PlacementGuest, index: PlaceIndex, policy: Place
   const stuck = guest.needs.disks.filter((disk) => !index.isShared(disk.storage) && !mayCopy(disk, policy))
   const file = stuck.find(({kind}) => kind === 'cdrom')
   if (file !== undefined) return `${file.key} uses a file on local storage ${file.storage}`
-  const tie = snapshotTie(guest, index)
+  const tie = snapshotMigrationBlocker(guest, index)
   const [disk] = stuck
   // This check comes last, because the option to copy local disks helps only if nothing else prevents the move.
   return tie === undefined && disk !== undefined
@@ -101,7 +105,7 @@ const SENDS_SNAPSHOTS: ReadonlySet<string> = new Set(['btrfs', 'zfspool'])
  * Proxmox VE cannot copy disks of a running VM with snapshots, and otherwise only if the storage can export them.
  * Containers are always stopped.
  */
-export function snapshotTie(
+export function snapshotMigrationBlocker(
   {needs, node, status, template, type}: Pick<PlacementGuest, 'needs' | 'node' | 'status' | 'template' | 'type'>,
   index: PlaceIndex,
 ): string | undefined {

@@ -57,7 +57,7 @@ type Named = Pick<Guest, 'name' | 'node' | 'tags' | 'template' | 'vmid'>
  * Returns the guests that are similar to a guest: those in the same name group, or else those with a common tag.
  * @param guest `vmid` is 0 for a new guest
  */
-export function likesOf<G extends Named>(
+export function similarGuestsOf<G extends Named>(
   guest: {readonly name?: string | undefined; readonly tags?: readonly string[]; readonly vmid: number},
   guests: readonly G[],
 ): {readonly group: string; readonly guests: readonly G[]} | undefined {

@@ -1,5 +1,5 @@
 /** Replies of the QEMU guest agent, with our names. Values that the agent did not report are absent. */
-export interface AgentAnswers {
+export interface AgentReplies {
   readonly 'get-fsinfo': readonly GuestFileSystem[]
   readonly 'get-host-name': {readonly hostname: string}
   readonly 'get-osinfo': GuestOs
@@ -12,7 +12,7 @@ export interface AgentAnswers {
 }
 
 /** Queries without parameters. */
-export type AgentQuestion = keyof AgentAnswers
+export type AgentQuery = keyof AgentReplies
 
 /** Commands without parameters. */
 export type AgentCommand = 'fsfreeze-freeze' | 'fsfreeze-status' | 'fsfreeze-thaw' | 'fstrim' | 'ping' | 'shutdown'

@@ -125,7 +125,7 @@ function isReserved(type: GuestType, name: string): boolean {
 }
 
 /** The snapshot with this name, or a `not-found` failure that suggests a similar name. */
-export function snapshotCalled(
+export function findSnapshotByName(
   guest: Pick<Guest, 'name' | 'type' | 'vmid'>,
   {snapshots}: SnapshotSet,
   name: string,

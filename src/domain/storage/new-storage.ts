@@ -118,16 +118,21 @@ export function checkStorageValues(
 }
 
 /** True if a storage already has these settings. Passwords and keys cannot be compared. */
-export function isDefinedSo(
+export function matchesDefinition(
   definition: StorageDefinition,
   {type, values}: Pick<NewStorage, 'type' | 'values'>,
 ): boolean {
   return (
-    definition.type === type && Object.entries(values).every(([option, value]) => isValueSo(definition, option, value))
+    definition.type === type &&
+    Object.entries(values).every(([option, value]) => matchesStorageValue(definition, option, value))
   )
 }
 
-export function isValueSo(definition: StorageDefinition, option: string, value: boolean | number | string): boolean {
+export function matchesStorageValue(
+  definition: StorageDefinition,
+  option: string,
+  value: boolean | number | string,
+): boolean {
   switch (option) {
     case 'content':
       return sameWords(

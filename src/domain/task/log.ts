@@ -24,7 +24,7 @@ const NOISE =
  * Errors and warnings, each once. For a failed task without errors in its log, the last lines.
  * @param failed whether the task failed
  */
-export function linesThatMatter(log: readonly string[], failed: boolean): LogLine[] {
+export function relevantLogLines(log: readonly string[], failed: boolean): LogLine[] {
   const found = new Map<string, LogLine>()
   for (const [index, text] of log.entries()) {
     const level = levelOf(text)
@@ -41,7 +41,7 @@ export function linesThatMatter(log: readonly string[], failed: boolean): LogLin
 }
 
 export function warningsIn(log: readonly string[]): string[] {
-  return linesThatMatter(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
+  return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
 }
 
 function levelOf(text: string): LogLine['level'] | undefined {

@@ -30,7 +30,7 @@ const VOLUME_PROPERTIES: ReadonlySet<string> = new Set(['file', 'format', 'media
  * Fails with `refused` if a rebuild would lose content that is in neither the image nor the configuration (additional
  * disks or a cloud-init password), or if the boot disk is unknown.
  */
-export function notRebuildable(old: Config): Result<void, Failure> {
+export function checkRebuildable(old: Config): Result<void, Failure> {
   const boot = bootDisk(old)
   if (boot === undefined) {
     return fail('refused', 'its boot disk is unknown', {

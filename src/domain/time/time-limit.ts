@@ -1,7 +1,7 @@
 /** Maximum delay of a timer in Node. */
 const MAX_MS = 2 ** 31 - 1
 
-/** Number of intervals into which `afterWaiting` splits its timeout. */
+/** Number of intervals into which `startTimeout` splits its timeout. */
 const PARTS = 8
 
 /**
@@ -9,7 +9,7 @@ const PARTS = 8
  * machine uses up only one of them and still gets time to receive its response.
  * @returns a function that cancels the timer
  */
-export function afterWaiting(timeoutMs: number, late: () => void): () => void {
+export function startTimeout(timeoutMs: number, late: () => void): () => void {
   let left = PARTS
   const count = (): void => (--left > 0 ? void timer.refresh() : late())
   const timer = setTimeout(count, Math.min(timeoutMs / PARTS, MAX_MS))
@@ -40,6 +40,6 @@ export async function withTimeLimit<T>(
 }
 
 /** Returns whether a signal was aborted by the time limit of `withTimeLimit`. */
-export function isLate(signal: AbortSignal): boolean {
+export function isTimeLimitAbort(signal: AbortSignal): boolean {
   return signal.reason instanceof DOMException && signal.reason.name === 'TimeoutError'
 }

@@ -64,7 +64,7 @@ function createClock(timeZone: string): ZonedClock {
 }
 
 /** Returns a function that formats a time with its zone, for readers in other time zones: `21 Dec, 03:30 CET`. */
-export function momentsIn(timeZone: string): (timeMs: number) => string {
+export function zonedTimeFormatter(timeZone: string): (timeMs: number) => string {
   const format = new Intl.DateTimeFormat('en-GB', {
     timeZone,
     day: 'numeric',

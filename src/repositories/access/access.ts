@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, record} from '../reply.js'
+import {requestAndParse, record} from '../reply.js'
 
 const versionReply = z.looseObject({version: z.string()})
 const newToken = z.looseObject({'full-tokenid': z.string(), value: z.string()})
@@ -15,7 +15,9 @@ export class AccessRepository {
 
   /** The server's version, as `8.4.1`; `GET /version`, open to every login. */
   version(): ResultAsync<string, Failure> {
-    return ask('read the version', () => this.connection.api.version.$get(), versionReply).map(({version}) => version)
+    return requestAndParse('read the version', () => this.connection.api.version.$get(), versionReply).map(
+      ({version}) => version,
+    )
   }
 
   /**
@@ -24,7 +26,7 @@ export class AccessRepository {
    */
   permissions(path?: string): ResultAsync<Record<string, unknown>, Failure> {
     const query = path === undefined ? {} : {path}
-    return ask('read your permissions', () => this.connection.api.access.permissions.$get(query), record)
+    return requestAndParse('read your permissions', () => this.connection.api.access.permissions.$get(query), record)
   }
 
   /**
@@ -37,7 +39,7 @@ export class AccessRepository {
     options: {readonly comment: string; readonly privilegeSeparation: boolean},
   ): ResultAsync<{readonly id: string; readonly secret: Secret}, Failure> {
     const {comment, privilegeSeparation} = options
-    return ask(
+    return requestAndParse(
       `create the API token ${userid}!${name}`,
       () => this.token(userid, name).$post({comment, privsep: privilegeSeparation}),
       newToken,
@@ -45,14 +47,16 @@ export class AccessRepository {
   }
 
   deleteToken(userid: string, name: string): ResultAsync<void, Failure> {
-    return ask(`delete the API token ${userid}!${name}`, () => this.token(userid, name).$delete(), z.unknown()).map(
-      () => undefined,
-    )
+    return requestAndParse(
+      `delete the API token ${userid}!${name}`,
+      () => this.token(userid, name).$delete(),
+      z.unknown(),
+    ).map(() => undefined)
   }
 
   /** `PUT /access/password` */
   changePassword(userid: string, password: Secret): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `change the password of ${userid}`,
       () => this.connection.api.access.password.$put({userid, password: password.reveal()}),
       z.unknown(),

@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import type {Grant, Role, SubjectType} from '../../domain/access/grant.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asFlag, asText, records, type Fields} from '../reply.js'
+import {requestAndParse, asFlag, asText, records, type Fields} from '../reply.js'
 
 /** The access control list: `/access/acl`. */
 export class GrantRepository {
@@ -12,7 +12,7 @@ export class GrantRepository {
 
   /** `GET /access/acl`: the entries that the login may change. */
   list(): ResultAsync<Grant[], Failure> {
-    return ask('list the permissions', () => this.connection.api.access.acl.$get(), records).map((rows) =>
+    return requestAndParse('list the permissions', () => this.connection.api.access.acl.$get(), records).map((rows) =>
       rows.map((row) => ({
         path: asText(row['path']) ?? '/',
         type: (asText(row['type']) ?? 'user') as SubjectType,
@@ -31,7 +31,7 @@ export class GrantRepository {
       [`${type}s`]: subject,
       ...(remove ? {delete: true} : {propagate: propagates}),
     }
-    return ask(
+    return requestAndParse(
       `${remove ? 'remove' : 'grant'} the role ${role} on ${path}`,
       () => this.connection.api.access.acl.$put(parameters),
       z.unknown(),
@@ -40,7 +40,7 @@ export class GrantRepository {
 
   /** `GET /access/roles` */
   roles(): ResultAsync<Role[], Failure> {
-    return ask('list the roles', () => this.connection.api.access.roles.$get(), records).map((rows) =>
+    return requestAndParse('list the roles', () => this.connection.api.access.roles.$get(), records).map((rows) =>
       rows.map((row) => ({id: asText(row['roleid']) ?? '', privileges: (asText(row['privs']) ?? '').split(',')})),
     )
   }
@@ -48,15 +48,18 @@ export class GrantRepository {
   /** Names of all users, groups or tokens; `GET /access/groups`, `GET /access/users`. */
   subjects(type: SubjectType): ResultAsync<string[], Failure> {
     if (type === 'group')
-      return ask('list the groups', () => this.connection.api.access.groups.$get(), records).map(namesAt('groupid'))
-    return ask('list the users', () => this.connection.api.access.users.$get({full: true}), records).map((users) =>
-      type === 'user'
-        ? namesAt('userid')(users)
-        : users.flatMap(({tokens, userid}) =>
-            (Array.isArray(tokens) ? (tokens as Fields[]) : []).map(
-              ({tokenid}) => `${String(userid)}!${String(tokenid)}`,
+      return requestAndParse('list the groups', () => this.connection.api.access.groups.$get(), records).map(
+        namesAt('groupid'),
+      )
+    return requestAndParse('list the users', () => this.connection.api.access.users.$get({full: true}), records).map(
+      (users) =>
+        type === 'user'
+          ? namesAt('userid')(users)
+          : users.flatMap(({tokens, userid}) =>
+              (Array.isArray(tokens) ? (tokens as Fields[]) : []).map(
+                ({tokenid}) => `${String(userid)}!${String(tokenid)}`,
+              ),
             ),
-          ),
     )
   }
 }

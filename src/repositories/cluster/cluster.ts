@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
 import {isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
-import {asFlag, ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 
 import type {CephHealth, ClusterLogEntry, HaStatus} from '../../domain/cluster/health.js'
 import type {ClusterMember, ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
@@ -22,7 +22,7 @@ export class ClusterRepository {
 
   /** All resources that the login may see; `GET /cluster/resources`. */
   resources(type?: 'node' | 'storage' | 'vm'): ResultAsync<ClusterResources, Failure> {
-    return ask(
+    return requestAndParse(
       'list the cluster resources',
       () => this.connection.api.cluster.resources.$get(type === undefined ? {} : {type}),
       records,
@@ -44,37 +44,39 @@ export class ClusterRepository {
 
   /** Membership and quorum; `GET /cluster/status`. */
   status(): ResultAsync<ClusterStatus, Failure> {
-    return ask('read the cluster status', () => this.connection.api.cluster.status.$get(), records).map((rows) => {
-      const cluster = rows.find((row) => row.type === 'cluster')
-      return {
-        ...(cluster !== undefined && {
-          cluster: {
-            name: asText(cluster.name) ?? '',
-            quorate: asFlag(cluster.quorate),
-            nodeCount: asNumber(cluster.nodes) ?? 0,
-            configVersion: asNumber(cluster.version) ?? 0,
-          },
-        }),
-        members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
-      }
-    })
+    return requestAndParse('read the cluster status', () => this.connection.api.cluster.status.$get(), records).map(
+      (rows) => {
+        const cluster = rows.find((row) => row.type === 'cluster')
+        return {
+          ...(cluster !== undefined && {
+            cluster: {
+              name: asText(cluster.name) ?? '',
+              quorate: asFlag(cluster.quorate),
+              nodeCount: asNumber(cluster.nodes) ?? 0,
+              configVersion: asNumber(cluster.version) ?? 0,
+            },
+          }),
+          members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
+        }
+      },
+    )
   }
 
   /** The lowest free VMID. It is not reserved. `GET /cluster/nextid` */
   nextId(): ResultAsync<number, Failure> {
-    return ask('get a free VMID', () => this.connection.api.cluster.nextid.$get(), nextId).map(Number)
+    return requestAndParse('get a free VMID', () => this.connection.api.cluster.nextid.$get(), nextId).map(Number)
   }
 
   /** True if no guest has this VMID, including guests that the login may not see; `GET /cluster/nextid`. */
   isFree(vmid: number): ResultAsync<boolean, Failure> {
-    return ask(`check VMID ${vmid}`, () => this.connection.api.cluster.nextid.$get({vmid}), nextId)
+    return requestAndParse(`check VMID ${vmid}`, () => this.connection.api.cluster.nextid.$get({vmid}), nextId)
       .map(() => true)
       .orElse((failed) => (isVmidTaken(failed) || failed.kind === 'invalid-parameter' ? ok(false) : err(failed)))
   }
 
   /** Options of the datacenter by their names in Proxmox VE; `GET /cluster/options` (needs Sys.Audit on `/`). */
   options(): ResultAsync<Fields, Failure> {
-    return ask('read the datacenter options', () => this.connection.api.cluster.options.$get(), record)
+    return requestAndParse('read the datacenter options', () => this.connection.api.cluster.options.$get(), record)
   }
 
   /** The range that new VMIDs are chosen from. */
@@ -138,7 +140,11 @@ export class ClusterInfoRepository {
 
   /** Log entries, newest first; without Sys.Syslog on `/`, only those of the login itself. `GET /cluster/log` */
   log(limit: number): ResultAsync<ClusterLogEntry[], Failure> {
-    return ask('read the cluster log', () => this.connection.api.cluster.log.$get({max: limit}), records).map((rows) =>
+    return requestAndParse(
+      'read the cluster log',
+      () => this.connection.api.cluster.log.$get({max: limit}),
+      records,
+    ).map((rows) =>
       rows.map((row) => ({
         time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),
         node: asText(row.node) ?? '',
@@ -152,7 +158,7 @@ export class ClusterInfoRepository {
 
   /** `GET /cluster/ha/status/current` (needs Sys.Audit on `/`). */
   ha(): ResultAsync<HaStatus, Failure> {
-    return ask(
+    return requestAndParse(
       'read the state of high availability',
       () => this.connection.api.cluster.ha.status.current.$get(),
       records,
@@ -174,7 +180,7 @@ export class ClusterInfoRepository {
 
   /** Ceph's health; undefined if Ceph is not installed. `GET /cluster/ceph/status` */
   cephHealth(): ResultAsync<CephHealth | undefined, Failure> {
-    return ask('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
+    return requestAndParse('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
       .map((row) => {
         const {checks, status} = fieldsIn(row.health)
         const problems = Object.values(fieldsIn(checks)).map((check) =>
@@ -190,7 +196,7 @@ export class ClusterInfoRepository {
    * /cluster/ceph/status`
    */
   cephRecovers(): ResultAsync<boolean, Failure> {
-    return ask('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
+    return requestAndParse('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
       .map((row) => {
         const states = (row.pgmap as {readonly pgs_by_state?: readonly Fields[]} | undefined)?.pgs_by_state ?? []
         return states.some((state) => !/^active\+clean\b/.test(asText(state.state_name) ?? ''))

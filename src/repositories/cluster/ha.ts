@@ -11,7 +11,7 @@ import {
   type ResourceAffinity,
 } from '../../domain/placement/ha-rules.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asFlag, asText, records, type Fields} from '../reply.js'
+import {requestAndParse, asFlag, asText, records, type Fields} from '../reply.js'
 
 /** A guest that HA manages. */
 export interface HaMember {
@@ -67,15 +67,15 @@ export class HaRepository {
 
   /** `GET /cluster/ha/resources` */
   members(): ResultAsync<HaMember[], Failure> {
-    return ask('list the HA resources', () => this.connection.api.cluster.ha.resources.$get(), records).map((rows) =>
-      rows.flatMap((row) => memberFrom(row) ?? []),
+    return requestAndParse('list the HA resources', () => this.connection.api.cluster.ha.resources.$get(), records).map(
+      (rows) => rows.flatMap((row) => memberFrom(row) ?? []),
     )
   }
 
   /** `POST /cluster/ha/resources` (needs Sys.Console on `/`, like all changes). */
   add(guest: Pick<Guest, 'type' | 'vmid'>, settings: HaSettings): ResultAsync<void, Failure> {
     const sid = sidOf(guest)
-    return ask(
+    return requestAndParse(
       `put ${sid} under HA`,
       () => this.connection.api.cluster.ha.resources.$post({sid, ...parametersOf(settings)}),
       z.unknown(),
@@ -84,7 +84,7 @@ export class HaRepository {
 
   /** `PUT /cluster/ha/resources/{sid}` */
   change(sid: string, settings: HaSettings): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `change the HA settings of ${sid}`,
       () => this.connection.api.cluster.ha.resources.$(sid).$put(parametersOf(settings)),
       z.unknown(),
@@ -93,7 +93,7 @@ export class HaRepository {
 
   /** `DELETE /cluster/ha/resources/{sid}` */
   remove(sid: string): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `remove ${sid} from HA`,
       () => this.connection.api.cluster.ha.resources.$(sid).$delete(),
       z.unknown(),
@@ -102,13 +102,14 @@ export class HaRepository {
 
   /** Lists the HA groups, which exist until all nodes run 9.0 or later; `GET /cluster/ha/groups`. */
   groups(): ResultAsync<HaGroup[], Failure> {
-    return ask('list the HA groups', () => this.connection.api.cluster.ha.groups.$get(), records).map((rows) =>
-      (rows as Fields[]).map((row) => ({
-        name: asText(row['group']) ?? '',
-        nodes: readNodePriorities(asText(row['nodes']) ?? ''),
-        restricted: asFlag(row['restricted']),
-        failback: !asFlag(row['nofailback']),
-      })),
+    return requestAndParse('list the HA groups', () => this.connection.api.cluster.ha.groups.$get(), records).map(
+      (rows) =>
+        (rows as Fields[]).map((row) => ({
+          name: asText(row['group']) ?? '',
+          nodes: readNodePriorities(asText(row['nodes']) ?? ''),
+          restricted: asFlag(row['restricted']),
+          failback: !asFlag(row['nofailback']),
+        })),
     )
   }
 
@@ -117,7 +118,7 @@ export class HaRepository {
    * the failure.
    */
   rules(): ResultAsync<HaRules, Failure> {
-    return ask('list the HA rules', () => this.rulesPath().$get(), records).map((rows) => {
+    return requestAndParse('list the HA rules', () => this.rulesPath().$get(), records).map((rows) => {
       const inForce = rows.filter((row) => !asFlag(row['disable']))
       return {
         nodeAffinities: inForce.filter((row) => row['type'] === 'node-affinity').map(nodeAffinityFrom),
@@ -135,15 +136,23 @@ export class HaRepository {
         kind === 'nodes'
           ? {type: 'node-affinity', nodes: nodes.join(','), strict}
           : {type: 'resource-affinity', affinity: kind === 'together' ? 'positive' : 'negative'}
-      return ask(what, () => this.rulesPath().$post({rule: name, resources: sids.join(','), ...own}), z.unknown()).map(
-        () => undefined,
-      )
+      return requestAndParse(
+        what,
+        () => this.rulesPath().$post({rule: name, resources: sids.join(','), ...own}),
+        z.unknown(),
+      ).map(() => undefined)
     }
 
     const {groups, resources} = this.connection.api.cluster.ha
-    return ask(what, () => groups.$post({group: name, nodes: nodes.join(','), restricted: strict}), z.unknown())
+    return requestAndParse(
+      what,
+      () => groups.$post({group: name, nodes: nodes.join(','), restricted: strict}),
+      z.unknown(),
+    )
       .andThen(() =>
-        ResultAsync.combine(sids.map((sid) => ask(what, () => resources.$(sid).$put({group: name}), z.unknown()))),
+        ResultAsync.combine(
+          sids.map((sid) => requestAndParse(what, () => resources.$(sid).$put({group: name}), z.unknown())),
+        ),
       )
       .map(() => undefined)
   }
@@ -154,14 +163,15 @@ export class HaRepository {
    */
   deleteRule(name: string, members: readonly HaMember[], hasRules: boolean): ResultAsync<void, Failure> {
     const what = `delete the HA rule "${name}"`
-    if (hasRules) return ask(what, () => this.rulesPath().$(name).$delete(), z.unknown()).map(() => undefined)
+    if (hasRules)
+      return requestAndParse(what, () => this.rulesPath().$(name).$delete(), z.unknown()).map(() => undefined)
     const {groups, resources} = this.connection.api.cluster.ha
     return ResultAsync.combine(
       members
         .filter(({group}) => group === name)
-        .map(({sid}) => ask(what, () => resources.$(sid).$put({delete: 'group'}), z.unknown())),
+        .map(({sid}) => requestAndParse(what, () => resources.$(sid).$put({delete: 'group'}), z.unknown())),
     )
-      .andThen(() => ask(what, () => groups.$(name).$delete(), z.unknown()))
+      .andThen(() => requestAndParse(what, () => groups.$(name).$delete(), z.unknown()))
       .map(() => undefined)
   }
 

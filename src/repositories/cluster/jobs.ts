@@ -9,7 +9,7 @@ import {
   type ReplicationRun,
 } from '../../domain/job/job.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import {asGuestType, asFlag, ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asGuestType, asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -49,12 +49,14 @@ export class JobRepository {
   constructor(private readonly connection: Pick<Connection, 'api'>) {}
 
   list(): ResultAsync<BackupJob[], Failure> {
-    return ask('list the backup jobs', () => this.jobs.$get(), records).map((rows) => rows.map((row) => jobFrom(row)))
+    return requestAndParse('list the backup jobs', () => this.jobs.$get(), records).map((rows) =>
+      rows.map((row) => jobFrom(row)),
+    )
   }
 
   /** Creates a job with an ID that we choose, because the response does not contain one. */
   create(id: string, parameters: JobParameters): ResultAsync<void, Failure> {
-    return ask(`create backup job ${id}`, () => this.jobs.$post({id, ...parameters} as never), nothing).map(
+    return requestAndParse(`create backup job ${id}`, () => this.jobs.$post({id, ...parameters} as never), nothing).map(
       () => undefined,
     )
   }
@@ -65,16 +67,18 @@ export class JobRepository {
    */
   update(id: string, parameters: JobParameters, unset: readonly string[]): ResultAsync<void, Failure> {
     const query = {...parameters, ...(unset.length > 0 && {delete: unset.join(',')})}
-    return ask(`change backup job ${id}`, () => this.jobs.$(id).$put(query as never), nothing).map(() => undefined)
+    return requestAndParse(`change backup job ${id}`, () => this.jobs.$(id).$put(query as never), nothing).map(
+      () => undefined,
+    )
   }
 
   delete(id: string): ResultAsync<void, Failure> {
-    return ask(`delete backup job ${id}`, () => this.jobs.$(id).$delete(), nothing).map(() => undefined)
+    return requestAndParse(`delete backup job ${id}`, () => this.jobs.$(id).$delete(), nothing).map(() => undefined)
   }
 
   /** The guests of a job, and which of their disks it backs up; `GET …/{id}/included_volumes`. */
   included(id: string): ResultAsync<IncludedGuest[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the guests of backup job ${id}`,
       () => this.jobs.$(id).included_volumes.$get(),
       z.looseObject({children: records}),
@@ -85,7 +89,7 @@ export class JobRepository {
    * VMIDs of guests that no backup job includes; a disabled job counts too. `GET /cluster/backup-info/not-backed-up`
    */
   notBackedUp(): ResultAsync<number[], Failure> {
-    return ask(
+    return requestAndParse(
       'list the guests without a backup job',
       () => this.connection.api.cluster['backup-info']['not-backed-up'].$get(),
       records,
@@ -98,7 +102,7 @@ export class JobRepository {
    * @param after seconds since 1970
    */
   analyze(schedule: string, after: number, count: number): ResultAsync<number[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the next run of "${schedule}"`,
       () =>
         this.connection.api.cluster.jobs['schedule-analyze'].$get({
@@ -122,7 +126,11 @@ export class JobRepository {
 
   /** Replication jobs of the guests that the login may audit; `GET /cluster/replication`. */
   replications(): ResultAsync<GuestJob[], Failure> {
-    return ask('list the replication jobs', () => this.connection.api.cluster.replication.$get(), records).map((rows) =>
+    return requestAndParse(
+      'list the replication jobs',
+      () => this.connection.api.cluster.replication.$get(),
+      records,
+    ).map((rows) =>
       rows.map((row) => ({
         id: asText(row.id) ?? '',
         vmids: [asNumber(row.guest) ?? Number.parseInt(asText(row.id) ?? '', 10)],
@@ -132,7 +140,7 @@ export class JobRepository {
 
   /** The result of the last run of each replication job on a node; `GET /nodes/{node}/replication`. */
   replicationRuns(node: string): ResultAsync<ReplicationRun[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the replications of node ${node}`,
       () => this.connection.api.nodes.$(node).replication.$get(),
       records,

@@ -2,7 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asFlag, asText, records} from '../reply.js'
+import {requestAndParse, asFlag, asText, records} from '../reply.js'
 
 /** A device or directory that guests use by one name on several nodes. */
 export interface ResourceMapping {
@@ -20,7 +20,7 @@ export class MappingRepository {
 
   /** `GET /cluster/mapping/{kind}`; directories exist since 8.4. */
   list(kind: 'dir' | 'pci' | 'usb'): ResultAsync<ResourceMapping[], Failure> {
-    return ask(`list the ${kind} mappings`, () => this.path(kind).$get(), records).map((rows) =>
+    return requestAndParse(`list the ${kind} mappings`, () => this.path(kind).$get(), records).map((rows) =>
       rows.map((row) => {
         const entries = (Array.isArray(row['map']) ? row['map'] : []).map((entry) => parsePropertyString(String(entry)))
         return {

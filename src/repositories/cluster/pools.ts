@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asGuestType, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {requestAndParse, asGuestType, asNumber, asText, record, records, type Fields} from '../reply.js'
 
 export interface Pool {
   /** Name with the parent pools: `lab/inner`. */
@@ -25,7 +25,7 @@ export class PoolRepository {
 
   /** Pools that the login may audit; `GET /pools`. */
   list(): ResultAsync<Pool[], Failure> {
-    return ask('list the pools', () => this.connection.api.pools.$get(), records).map((rows) =>
+    return requestAndParse('list the pools', () => this.connection.api.pools.$get(), records).map((rows) =>
       rows.map((row) => defined({name: asText(row.poolid) ?? '', comment: asText(row.comment)})),
     )
   }
@@ -35,10 +35,10 @@ export class PoolRepository {
     const what = `read the pool "${pool}"`
     // Nested pools need the parameter, because their names contain `/`. Releases without nested pools only support the path.
     const answer = pool.includes('/')
-      ? ask(what, () => this.connection.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(
+      ? requestAndParse(what, () => this.connection.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(
           ([details]) => details,
         )
-      : ask(what, () => this.connection.api.pools.$(pool).$get(), withMembers)
+      : requestAndParse(what, () => this.connection.api.pools.$(pool).$get(), withMembers)
     return answer.map(({members}) => membersFrom(members))
   }
 
@@ -52,7 +52,7 @@ export class PoolRepository {
       ...(storages.length > 0 && {storage: storages.join(',')}),
       ...(remove ? {delete: true} : {'allow-move': true}),
     }
-    return ask(
+    return requestAndParse(
       `change the members of the pool "${pool}"`,
       () =>
         pool.includes('/')
@@ -66,7 +66,7 @@ export class PoolRepository {
   check(pool: string): ResultAsync<void, Failure> {
     // Not every release can read nested pools.
     if (pool.includes('/')) return okAsync(undefined)
-    return ask(`find the pool "${pool}"`, () => this.connection.api.pools.$(pool).$get(), record)
+    return requestAndParse(`find the pool "${pool}"`, () => this.connection.api.pools.$(pool).$get(), record)
       .map(() => undefined)
       .orElse((failed) =>
         failed.kind === 'permission' && failed.details?.['reason'] !== 'pool-unknown' ? ok(undefined) : err(failed),

@@ -1,8 +1,8 @@
 import {defined} from '../../domain/defined.js'
-import type {AgentAnswers, AgentQuestion, TrimmedPath} from '../../domain/shell/agent-answers.js'
+import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {asFlag, asNumber, asText, type Fields} from '../reply.js'
 
-type Readers = {readonly [Question in AgentQuestion]: (result: unknown) => AgentAnswers[Question]}
+type Readers = {readonly [Question in AgentQuery]: (result: unknown) => AgentReplies[Question]}
 
 /** Parsers for the agent's replies. Agents of some operating systems omit values. */
 export const READERS: Readers = {

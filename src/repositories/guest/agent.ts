@@ -4,11 +4,11 @@ import {defined} from '../../domain/defined.js'
 import {guestLabel} from '../../domain/guest.js'
 import {bytesOf} from '../../domain/text/bytes.js'
 import {failureFromAgent} from '../failure-from-request.js'
-import {asFlag, ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 import {READERS, rowsOf, trimmedPaths} from './agent-answer.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestInterface} from '../../domain/guest/address.js'
-import type {AgentAnswers, AgentCommand, AgentQuestion, TrimmedPath} from '../../domain/shell/agent-answers.js'
+import type {AgentReplies, AgentCommand, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 
 /** State of a command in a guest; `stdout` and `stderr` are set when it has ended. */
@@ -35,7 +35,7 @@ export interface FileContent {
  * here.
  */
 function resultOf(what: string, send: () => Promise<unknown>): ResultAsync<unknown, Failure> {
-  return ask(what, send, z.nullish(record)).andThen((answer) => {
+  return requestAndParse(what, send, z.nullish(record)).andThen((answer) => {
     const refused = refusal.safeParse(answer?.result)
     return refused.success ? err(failureFromAgent(refused.data.error.desc, {what})) : ok(answer?.result)
   })
@@ -46,7 +46,7 @@ const started = z.object({pid: z.union([z.number(), z.string()])})
 
 /** The guest agent of a VM: `/nodes/{node}/qemu/{vmid}/agent/…` (docs/proxmox/guests.md, "Guest agent"). Requests contain only ASCII. */
 export class AgentRepository extends GuestApi {
-  ask<Question extends AgentQuestion>(vm: GuestRef, question: Question): ResultAsync<AgentAnswers[Question], Failure> {
+  query<Question extends AgentQuery>(vm: GuestRef, question: Question): ResultAsync<AgentReplies[Question], Failure> {
     const what = question.replace(/^get-/, '')
     return resultOf(`ask the agent of ${guestLabel(vm)} for ${what}`, () => this.agent(vm)[question].$get()).map(
       (result) => READERS[question](result),
@@ -55,19 +55,19 @@ export class AgentRepository extends GuestApi {
 
   /** True if the VM's file systems are frozen; `POST …/fsfreeze-status`. */
   isFrozen(vm: GuestRef): ResultAsync<boolean, Failure> {
-    return this.order(vm, 'fsfreeze-status').map((result) => result === 'frozen')
+    return this.sendCommand(vm, 'fsfreeze-status').map((result) => result === 'frozen')
   }
 
   /** Discards unused blocks of the VM's file systems; `POST …/fstrim`. */
   trim(vm: GuestRef): ResultAsync<TrimmedPath[], Failure> {
-    return this.order(vm, 'fstrim').map((result) => trimmedPaths(result))
+    return this.sendCommand(vm, 'fstrim').map((result) => trimmedPaths(result))
   }
 
   /**
    * `POST …/agent/{order}`.
    * @returns the agent's reply: nothing, or after a freeze or thaw the number of file systems
    */
-  order(vm: GuestRef, order: AgentCommand): ResultAsync<unknown, Failure> {
+  sendCommand(vm: GuestRef, order: AgentCommand): ResultAsync<unknown, Failure> {
     return resultOf(`send ${order} to the agent of ${guestLabel(vm)}`, () => this.agent(vm)[order].$post())
   }
 
@@ -79,14 +79,16 @@ export class AgentRepository extends GuestApi {
    */
   start(vm: GuestRef, command: readonly string[] | string, input?: string): ResultAsync<number, Failure> {
     const body = {command, ...(input !== undefined && {'input-data': input})}
-    return ask(`start a command in ${guestLabel(vm)}`, () => this.agent(vm).exec.$post(body as never), started).map(
-      ({pid}) => Number(pid),
-    )
+    return requestAndParse(
+      `start a command in ${guestLabel(vm)}`,
+      () => this.agent(vm).exec.$post(body as never),
+      started,
+    ).map(({pid}) => Number(pid))
   }
 
   /** `GET …/exec-status`. The agent reports the end of a command only once. */
   state(vm: GuestRef, pid: number): ResultAsync<CommandState, Failure> {
-    return ask(
+    return requestAndParse(
       `read the status of process ${pid} in ${guestLabel(vm)}`,
       () => this.agent(vm)['exec-status'].$get({pid}),
       record,
@@ -95,12 +97,14 @@ export class AgentRepository extends GuestApi {
 
   /** The first 16 MiB of a file; `GET …/file-read`. */
   readFile(vm: GuestRef, file: string): ResultAsync<FileContent, Failure> {
-    return ask(`read ${file} in ${guestLabel(vm)}`, () => this.agent(vm)['file-read'].$get({file}), record).map(
-      (row) => ({
-        bytes: bytesOf(textOf(row.content)),
-        truncated: asFlag(row.truncated),
-      }),
-    )
+    return requestAndParse(
+      `read ${file} in ${guestLabel(vm)}`,
+      () => this.agent(vm)['file-read'].$get({file}),
+      record,
+    ).map((row) => ({
+      bytes: bytesOf(textOf(row.content)),
+      truncated: asFlag(row.truncated),
+    }))
   }
 
   /**
@@ -108,7 +112,7 @@ export class AgentRepository extends GuestApi {
    * @param content in base64, at most 61440 characters
    */
   writeFile(vm: GuestRef, file: string, content: string): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `write ${file} in ${guestLabel(vm)}`,
       () => this.agent(vm)['file-write'].$post({file, content, encode: false}),
       z.unknown(),
@@ -148,7 +152,7 @@ export class AddressRepository extends GuestApi {
 
   /** Interfaces of a container, from its node; empty if it is stopped. Since 8.1; `GET …/interfaces`. */
   ofContainer(container: GuestRef): ResultAsync<GuestInterface[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the addresses of ${guestLabel(container)}`,
       () => this.connection.api.nodes.$(container.node).lxc.$(container.vmid).interfaces.$get(),
       z.nullish(records),

@@ -1,7 +1,7 @@
 import {defined} from '../../domain/defined.js'
 import * as z from 'zod/mini'
 import {guestLabel} from '../../domain/guest.js'
-import {ask, asNumber, asText, records, upidText, type Fields} from '../reply.js'
+import {requestAndParse, asNumber, asText, records, upidText, type Fields} from '../reply.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 import {revealed} from './guests.js'
 import type {ResultAsync} from 'neverthrow'
@@ -45,9 +45,11 @@ export interface ReassignOptions {
 export class ConfigRepository extends GuestApi {
   /** The current configuration, and the changes that the next start will make; `GET …/pending`. */
   pending(guest: GuestRef): ResultAsync<PendingField[], Failure> {
-    return ask(`read the pending changes of ${guestLabel(guest)}`, () => this.at(guest).pending.$get(), records).map(
-      pendingFields,
-    )
+    return requestAndParse(
+      `read the pending changes of ${guestLabel(guest)}`,
+      () => this.at(guest).pending.$get(),
+      records,
+    ).map(pendingFields)
   }
 
   /** The current and the pending configuration by key, as texts. */
@@ -72,21 +74,23 @@ export class ConfigRepository extends GuestApi {
   ): ResultAsync<string | undefined, Failure> {
     const params = revealed(values) as Record<string, never>
     const {config} = this.at(guest)
-    return ask(what, () => (inTask ? config.$post(params) : config.$put(params)), z.nullish(upidText)).map(
+    return requestAndParse(what, () => (inTask ? config.$post(params) : config.$put(params)), z.nullish(upidText)).map(
       (upid) => upid ?? undefined,
     )
   }
 
   /** The values on a VM's cloud-init drive, and those after it is regenerated. Network settings are not included. */
   cloudInit(vm: GuestRef): ResultAsync<PendingField[], Failure> {
-    return ask(`read the cloud-init values of ${guestLabel(vm)}`, () => this.at(vm).cloudinit.$get(), records).map(
-      pendingFields,
-    )
+    return requestAndParse(
+      `read the cloud-init values of ${guestLabel(vm)}`,
+      () => this.at(vm).cloudinit.$get(),
+      records,
+    ).map(pendingFields)
   }
 
   /** Regenerates the cloud-init drive from the configuration. */
   regenerate(vm: GuestRef): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `regenerate the cloud-init drive of ${guestLabel(vm)}`,
       () => this.at(vm).cloudinit.$put(),
       z.unknown(),
@@ -95,7 +99,7 @@ export class ConfigRepository extends GuestApi {
 
   /** A file of the cloud-init drive, generated from the current configuration. */
   dump(vm: GuestRef, type: CloudInitPart): ResultAsync<string, Failure> {
-    return ask(
+    return requestAndParse(
       `read the cloud-init data of ${guestLabel(vm)}`,
       () => this.at(vm).cloudinit.dump.$get({type}),
       z.nullish(z.string()),
@@ -113,7 +117,7 @@ export class ConfigRepository extends GuestApi {
     digest: string | undefined,
   ): ResultAsync<string | undefined, Failure> {
     const params = {disk, size, ...defined({digest})} as never
-    return ask(
+    return requestAndParse(
       `resize ${disk} of ${guestLabel(guest)}`,
       () => this.at(guest).resize.$put(params),
       z.nullish(upidText),
@@ -143,7 +147,7 @@ export class ConfigRepository extends GuestApi {
 
   private sendMove(guest: GuestRef, what: string, params: SettingValues): ResultAsync<string, Failure> {
     const {lxc, qemu} = this.connection.api.nodes.$(guest.node)
-    return ask(
+    return requestAndParse(
       what,
       () =>
         guest.type === 'qemu'

@@ -7,7 +7,7 @@ import type {Connection} from '../../proxmox/connection.js'
 import type {TerminalAddress, TerminalOptions} from '../../proxmox/terminal.js'
 import {failureFromRequest} from '../failure-from-request.js'
 import type {GuestRef} from './guest-api.js'
-import {ask, asNumber, asText, record} from '../reply.js'
+import {requestAndParse, asNumber, asText, record} from '../reply.js'
 
 /** A console on the server, which waits ten seconds for a client. */
 export interface WaitingConsole {
@@ -67,7 +67,7 @@ export class ConsoleRepository {
   }
 
   private open(what: string, path: string, send: () => Promise<unknown>): ResultAsync<WaitingConsole, Failure> {
-    return ask(`open ${what}`, send, record).andThen((row) => {
+    return requestAndParse(`open ${what}`, send, record).andThen((row) => {
       const [port, ticket, upid, user] = [asNumber(row.port), asText(row.ticket), asText(row.upid), asText(row.user)]
       // No other request was sent in between, so the current endpoint is the one that started the terminal.
       const endpoint = this.connection.endpoints.current?.url

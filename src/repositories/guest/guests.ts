@@ -3,14 +3,14 @@ import {defined} from '../../domain/defined.js'
 import {guestLabel, guestNoun, parseTags, type Guest, type GuestStatus, type GuestType} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
 import {isNotStarted} from '../failure.js'
-import {asFlag, ask, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
-import type {GuestNow, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
-import {nowFrom, pointFrom} from './status.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
+import {parseGuestStatus, pointFrom} from './status.js'
 
 export interface ShutdownOptions {
   /** Time limit of the shutdown; Proxmox VE's default is 60 s. */
@@ -54,7 +54,7 @@ export class GuestRepository extends GuestApi {
    * and pools and HA states are absent.
    */
   list(node: string, type: GuestType): ResultAsync<Guest[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the ${guestNoun(type)}s of node ${node}`,
       () => this.connection.api.nodes.$(node)[type].$get(),
       records,
@@ -64,7 +64,11 @@ export class GuestRepository extends GuestApi {
   /** The configuration, by default including pending changes; `GET …/config`. */
   config(guest: GuestRef, {current, snapshot}: ConfigView = {}): ResultAsync<Fields, Failure> {
     const query = {...(current === true && {current}), ...defined({snapshot})}
-    return ask(`read the configuration of ${guestLabel(guest)}`, () => this.at(guest).config.$get(query), record)
+    return requestAndParse(
+      `read the configuration of ${guestLabel(guest)}`,
+      () => this.at(guest).config.$get(query),
+      record,
+    )
   }
 
   /** `running`, `stopped`, or a state of QEMU such as `paused` (from `qmpstatus`). */
@@ -73,15 +77,17 @@ export class GuestRepository extends GuestApi {
   }
 
   /** `GET …/status/current`. It queries QEMU or the kernel, so it is never outdated. */
-  current(guest: GuestRef): ResultAsync<GuestNow, Failure> {
-    return ask(`read the state of ${guestLabel(guest)}`, () => this.at(guest).status.current.$get(), record).map(
-      (row) => nowFrom(row, guest),
-    )
+  current(guest: GuestRef): ResultAsync<CurrentGuestStatus, Failure> {
+    return requestAndParse(
+      `read the state of ${guestLabel(guest)}`,
+      () => this.at(guest).status.current.$get(),
+      record,
+    ).map((row) => parseGuestStatus(row, guest))
   }
 
   /** `GET …/rrddata`: averages, oldest first. */
   history(guest: GuestRef, span: HistorySpan): ResultAsync<UsagePoint[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the history of ${guestLabel(guest)}`,
       () => this.at(guest).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
       records,
@@ -94,13 +100,13 @@ export class GuestRepository extends GuestApi {
   }
 
   start(guest: GuestRef): ResultAsync<string, Failure> {
-    return ask(`start ${guestLabel(guest)}`, () => this.at(guest).status.start.$post(), upidText)
+    return requestAndParse(`start ${guestLabel(guest)}`, () => this.at(guest).status.start.$post(), upidText)
   }
 
   /** @param options.overruleShutdown aborts a running shutdown first; since 8.2, and not with HA */
   stop(guest: GuestRef, {overruleShutdown = false} = {}): ResultAsync<string, Failure> {
     const body = overruleShutdown ? {'overrule-shutdown': true} : {}
-    return ask(`stop ${guestLabel(guest)}`, () => this.at(guest).status.stop.$post(body as never), upidText)
+    return requestAndParse(`stop ${guestLabel(guest)}`, () => this.at(guest).status.stop.$post(body as never), upidText)
   }
 
   shutdown(guest: GuestRef, options: ShutdownOptions = {}): ResultAsync<string, Failure> {
@@ -108,14 +114,14 @@ export class GuestRepository extends GuestApi {
       ...(options.timeoutSeconds !== undefined && {timeout: options.timeoutSeconds}),
       ...(options.force === true && {forceStop: true}),
     }
-    return ask(`shut down ${guestLabel(guest)}`, () => this.at(guest).status.shutdown.$post(body), upidText)
+    return requestAndParse(`shut down ${guestLabel(guest)}`, () => this.at(guest).status.shutdown.$post(body), upidText)
   }
 
   /** Reboots the guest's operating system, and applies pending changes of its configuration. */
   reboot(guest: GuestRef, options: ShutdownOptions = {}): ResultAsync<string, Failure> {
     const {timeoutSeconds} = options
     const body = timeoutSeconds === undefined ? {} : {timeout: timeoutSeconds}
-    return ask(`reboot ${guestLabel(guest)}`, () => this.at(guest).status.reboot.$post(body), upidText)
+    return requestAndParse(`reboot ${guestLabel(guest)}`, () => this.at(guest).status.reboot.$post(body), upidText)
   }
 
   delete(guest: GuestRef, options: DeleteOptions = {}): ResultAsync<string, Failure> {
@@ -123,7 +129,7 @@ export class GuestRepository extends GuestApi {
       ...(options.purge === true && {purge: true}),
       ...(options.unreferencedDisks === true && {'destroy-unreferenced-disks': true}),
     }
-    return ask(`delete ${guestLabel(guest)}`, () => this.at(guest).$delete(query), upidText)
+    return requestAndParse(`delete ${guestLabel(guest)}`, () => this.at(guest).$delete(query), upidText)
   }
 
   /**
@@ -132,7 +138,7 @@ export class GuestRepository extends GuestApi {
    */
   clone(source: GuestRef, options: CloneOptions): ResultAsync<string, Failure> {
     const body = cloneParameters(source.type, options)
-    return ask(
+    return requestAndParse(
       `clone ${guestLabel(source)} to VMID ${options.newid}`,
       () => this.at(source).clone.$post(body as never),
       upidText,
@@ -148,7 +154,7 @@ export class GuestRepository extends GuestApi {
 
   /** `POST …/template`. Returns the UPID for a VM, but nothing for a container, although that also starts a task. */
   convertToTemplate(guest: GuestRef): ResultAsync<string | undefined, Failure> {
-    return ask(
+    return requestAndParse(
       `convert ${guestLabel(guest)} to a template`,
       () => this.at(guest).template.$post(),
       z.nullish(upidText),
@@ -204,17 +210,17 @@ export function cloneParameters(
 /** Requests that only VMs have: `/nodes/{node}/qemu/…`. */
 export class QemuRepository extends GuestApi {
   reset(vm: GuestRef): ResultAsync<string, Failure> {
-    return ask(`reset ${guestLabel(vm)}`, () => this.at(vm).status.reset.$post(), upidText)
+    return requestAndParse(`reset ${guestLabel(vm)}`, () => this.at(vm).status.reset.$post(), upidText)
   }
 
   /** @param toDisk true: save the memory to disk and stop the VM; false: pause it */
   suspend(vm: GuestRef, toDisk: boolean): ResultAsync<string, Failure> {
     const body = toDisk ? {todisk: true} : {}
-    return ask(`suspend ${guestLabel(vm)}`, () => this.at(vm).status.suspend.$post(body), upidText)
+    return requestAndParse(`suspend ${guestLabel(vm)}`, () => this.at(vm).status.suspend.$post(body), upidText)
   }
 
   resume(vm: GuestRef): ResultAsync<string, Failure> {
-    return ask(`resume ${guestLabel(vm)}`, () => this.at(vm).status.resume.$post(), upidText)
+    return requestAndParse(`resume ${guestLabel(vm)}`, () => this.at(vm).status.resume.$post(), upidText)
   }
 }
 
@@ -239,7 +245,7 @@ export class NewGuestRepository {
   ): ResultAsync<string, Failure> {
     const at = this.connection.api.nodes.$(node)
     const body = revealed(parameters)
-    return ask(
+    return requestAndParse(
       `create ${guestLabel({type, vmid, name})}`,
       // The types of proxmox-api allow only four disks and NICs; Proxmox VE supports up to 32 of them.
       () => (type === 'qemu' ? at.qemu.$post({vmid, ...body}) : at.lxc.$post({vmid, ...body} as never)),

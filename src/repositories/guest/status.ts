@@ -1,10 +1,10 @@
 import {defined} from '../../domain/defined.js'
-import type {GuestNow, UsagePoint} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus, UsagePoint} from '../../domain/guest/now.js'
 import {asFlag, asNumber, asText, type Fields} from '../reply.js'
 import type {GuestRef} from './guest-api.js'
 
 /** Parses the current state of a guest from `…/status/current`. */
-export function nowFrom(row: Fields, {type}: GuestRef): GuestNow {
+export function parseGuestStatus(row: Fields, {type}: GuestRef): CurrentGuestStatus {
   return defined({
     status: asText(row.qmpstatus) ?? asText(row.status) ?? 'unknown',
     template: asFlag(row.template),

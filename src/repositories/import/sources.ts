@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 import {VolumeApi} from '../storage/volume-api.js'
 
 import type {ResultAsync} from 'neverthrow'
@@ -40,7 +40,7 @@ export class ImportSourceRepository extends VolumeApi {
     const api = this.at(node, storage) as unknown as {
       'import-metadata': {$get(query: {volume: string}): Promise<unknown>}
     }
-    return ask(
+    return requestAndParse(
       `read the settings of ${volume} on node ${node}`,
       () => api['import-metadata'].$get({volume: volume.slice(storage.length + 1)}),
       metadataReply,

@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asText, records, upidText} from '../reply.js'
+import {requestAndParse, asText, records, upidText} from '../reply.js'
 
 export interface OfferedTemplate {
   readonly file: string
@@ -17,7 +17,7 @@ export class TemplateRepository {
 
   /** The container templates in the node's catalogue; `GET /nodes/{node}/aplinfo`. */
   offered(node: string): ResultAsync<OfferedTemplate[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the container templates that ${node} can download`,
       () => this.connection.api.nodes.$(node).aplinfo.$get(),
       records,
@@ -34,7 +34,7 @@ export class TemplateRepository {
 
   /** Starts a `download` task on the node; `POST /nodes/{node}/aplinfo`. */
   download(node: string, storage: string, file: string): ResultAsync<string, Failure> {
-    return ask(
+    return requestAndParse(
       `download ${file} to ${storage} on ${node}`,
       () => this.connection.api.nodes.$(node).aplinfo.$post({storage, template: file}),
       upidText,
@@ -43,7 +43,7 @@ export class TemplateRepository {
 
   /** `GET /nodes/{node}/query-oci-repo-tags`, since 9.1. */
   ociTags(node: string, repository: string): ResultAsync<string[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the tags of ${repository}`,
       () => this.oci(node)['query-oci-repo-tags'].$get({reference: repository}),
       z.array(z.string()),
@@ -57,7 +57,7 @@ export class TemplateRepository {
    * @returns the UPID of an `ociregistrypull` task
    */
   ociPull(node: string, storage: string, reference: string, file: string): ResultAsync<string, Failure> {
-    return ask(
+    return requestAndParse(
       `download the image ${reference} to ${storage} on ${node}`,
       () =>
         this.oci(node)

@@ -1,6 +1,6 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {asFlag, ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 import type {Failure} from '../../domain/failure.js'
 import type {DiskCondition, PhysicalDisk, StoragePool} from '../../domain/node/physical-disk.js'
 import type {Connection} from '../../proxmox/connection.js'
@@ -14,7 +14,7 @@ export class PhysicalDiskRepository {
    * disks.
    */
   list(node: string): ResultAsync<PhysicalDisk[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the disks of node ${node}`,
       () => this.connection.api.nodes.$(node).disks.list.$get(),
       records,
@@ -26,14 +26,14 @@ export class PhysicalDiskRepository {
    */
   controllers(node: string): ResultAsync<string[], Failure> {
     const {pci} = this.connection.api.nodes.$(node).hardware
-    return ask(`list the PCI devices of node ${node}`, () => pci.$get(), records).map((rows) =>
+    return requestAndParse(`list the PCI devices of node ${node}`, () => pci.$get(), records).map((rows) =>
       rows.flatMap((row) => (asText(row.class)?.startsWith('0x01') === true ? (asText(row.id) ?? []) : [])),
     )
   }
 
   /** `GET /nodes/{node}/disks/smart` (needs Sys.Audit on `/`) */
-  condition(node: string, device: string): ResultAsync<DiskCondition, Failure> {
-    return ask(
+  smartData(node: string, device: string): ResultAsync<DiskCondition, Failure> {
+    return requestAndParse(
       `read the SMART values of ${device} on node ${node}`,
       () => this.connection.api.nodes.$(node).disks.smart.$get({disk: device}),
       record,
@@ -43,10 +43,10 @@ export class PhysicalDiskRepository {
   /** Pools of ZFS and thin pools of LVM; `GET /nodes/{node}/disks/zfs` and `/lvmthin` (need Sys.Audit on `/`). */
   pools(node: string): ResultAsync<StoragePool[], Failure> {
     const {lvmthin, zfs} = this.connection.api.nodes.$(node).disks
-    const ofZfs = ask(`list the ZFS pools of node ${node}`, () => zfs.$get(), records)
+    const ofZfs = requestAndParse(`list the ZFS pools of node ${node}`, () => zfs.$get(), records)
       .map((rows) => rows.map((row) => defined({node, name: asText(row.name) ?? '', health: asText(row.health)})))
       .orElse((failed) => (/not installed/.test(failed.message) ? ok([]) : err(failed)))
-    const ofLvm = ask(`list the thin pools of node ${node}`, () => lvmthin.$get(), records).map((rows) =>
+    const ofLvm = requestAndParse(`list the thin pools of node ${node}`, () => lvmthin.$get(), records).map((rows) =>
       rows.map((row) =>
         defined({
           node,

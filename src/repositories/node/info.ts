@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {asFlag, ask, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {HistorySpan} from '../../domain/guest/now.js'
@@ -36,22 +36,23 @@ export class NodeInfoRepository {
 
   /** `GET /nodes/{node}/services` */
   services(node: string): ResultAsync<NodeService[], Failure> {
-    return ask(`list the services of node ${node}`, () => this.at(node).services.$get(), records).map((rows) =>
-      rows.map((row) =>
-        defined({
-          service: asText(row.service) ?? asText(row.name) ?? '',
-          description: asText(row.desc),
-          state: asText(row.state) ?? 'unknown',
-          activeState: asText(row['active-state']),
-          unitState: asText(row['unit-state']),
-        }),
-      ),
+    return requestAndParse(`list the services of node ${node}`, () => this.at(node).services.$get(), records).map(
+      (rows) =>
+        rows.map((row) =>
+          defined({
+            service: asText(row.service) ?? asText(row.name) ?? '',
+            description: asText(row.desc),
+            state: asText(row.state) ?? 'unknown',
+            activeState: asText(row['active-state']),
+            unitState: asText(row['unit-state']),
+          }),
+        ),
     )
   }
 
   /** `GET /nodes/{node}/syslog`. Times are in the node's time zone. */
   syslog(node: string, filter: SyslogFilter): ResultAsync<string[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the system log of node ${node}`,
       () => this.at(node).syslog.$get(defined({...filter})),
       logLines,
@@ -60,7 +61,7 @@ export class NodeInfoRepository {
 
   /** The last lines of the log; `GET /nodes/{node}/journal`. The first and last line of the response are cursors, not log lines. */
   lastLog(node: string, lines: number): ResultAsync<string[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the system log of node ${node}`,
       () => this.at(node).journal.$get({lastentries: lines}),
       z.array(z.string()),
@@ -69,66 +70,75 @@ export class NodeInfoRepository {
 
   /** Available updates, as of the last refresh; `GET /nodes/{node}/apt/update` (needs Sys.Modify on the node). */
   updates(node: string): ResultAsync<NodeUpdate[], Failure> {
-    return ask(`list the updates of node ${node}`, () => this.at(node).apt.update.$get(), records).map((rows) =>
-      rows.map((row) =>
-        defined({
-          node,
-          package: asText(row.Package) ?? '',
-          title: asText(row.Title),
-          installedVersion: asText(row.OldVersion),
-          version: asText(row.Version) ?? '',
-          origin: asText(row.Origin),
-          section: asText(row.Section),
-          priority: asText(row.Priority),
-        }),
-      ),
+    return requestAndParse(`list the updates of node ${node}`, () => this.at(node).apt.update.$get(), records).map(
+      (rows) =>
+        rows.map((row) =>
+          defined({
+            node,
+            package: asText(row.Package) ?? '',
+            title: asText(row.Title),
+            installedVersion: asText(row.OldVersion),
+            version: asText(row.Version) ?? '',
+            origin: asText(row.Origin),
+            section: asText(row.Section),
+            priority: asText(row.Priority),
+          }),
+        ),
     )
   }
 
   /** Updates the package database; task type `aptupdate`. `POST /nodes/{node}/apt/update` */
   refreshUpdates(node: string): ResultAsync<string, Failure> {
-    return ask(`check for updates on node ${node}`, () => this.at(node).apt.update.$post({}), upidText)
+    return requestAndParse(`check for updates on node ${node}`, () => this.at(node).apt.update.$post({}), upidText)
   }
 
   /** The node's APT repositories; `GET /nodes/{node}/apt/repositories`. */
   packageSources(node: string): ResultAsync<PackageSources, Failure> {
-    return ask(`list the repositories of node ${node}`, () => this.at(node).apt.repositories.$get(), sourceFiles).map(
-      ({files, 'standard-repos': standard = []}) => ({
-        sources: files.flatMap(({path, repositories}) =>
-          repositories.map((row, index) => ({
-            path,
-            index,
-            enabled: asFlag(row.Enabled),
-            urls: Array.isArray(row.URIs) ? row.URIs.map(String) : [],
-          })),
-        ),
-        standard: new Map(standard.map(({handle, status}) => [String(handle), asFlag(status)])),
-      }),
-    )
+    return requestAndParse(
+      `list the repositories of node ${node}`,
+      () => this.at(node).apt.repositories.$get(),
+      sourceFiles,
+    ).map(({files, 'standard-repos': standard = []}) => ({
+      sources: files.flatMap(({path, repositories}) =>
+        repositories.map((row, index) => ({
+          path,
+          index,
+          enabled: asFlag(row.Enabled),
+          urls: Array.isArray(row.URIs) ? row.URIs.map(String) : [],
+        })),
+      ),
+      standard: new Map(standard.map(({handle, status}) => [String(handle), asFlag(status)])),
+    }))
   }
 
   /** Adds a standard APT repository, or enables it if it is already configured; `PUT /nodes/{node}/apt/repositories`. */
   enableRepository(node: string, handle: string): ResultAsync<unknown, Failure> {
     const request = () => this.at(node).apt.repositories.$put({handle})
-    return ask(`enable the ${handle} repository on node ${node}`, request, z.unknown())
+    return requestAndParse(`enable the ${handle} repository on node ${node}`, request, z.unknown())
   }
 
   /** Disables an APT repository; `POST /nodes/{node}/apt/repositories`. */
   disableRepository(node: string, {index, path}: PackageSource): ResultAsync<unknown, Failure> {
     const request = () => this.at(node).apt.repositories.$post({path, index, enabled: false})
-    return ask(`disable a repository in ${path} on node ${node}`, request, z.unknown())
+    return requestAndParse(`disable a repository in ${path} on node ${node}`, request, z.unknown())
   }
 
   /** `GET /nodes/{node}/certificates/info` */
   certificates(node: string): ResultAsync<NodeCertificate[], Failure> {
-    return ask(`list the certificates of node ${node}`, () => this.at(node).certificates.info.$get(), records).map(
-      (rows) => rows.map((row) => certificateFrom(node, row)),
-    )
+    return requestAndParse(
+      `list the certificates of node ${node}`,
+      () => this.at(node).certificates.info.$get(),
+      records,
+    ).map((rows) => rows.map((row) => certificateFrom(node, row)))
   }
 
   /** `GET /nodes/{node}/subscription`, open to every login. */
   subscription(node: string): ResultAsync<Subscription, Failure> {
-    return ask(`read the subscription of node ${node}`, () => this.at(node).subscription.$get(), record).map((row) =>
+    return requestAndParse(
+      `read the subscription of node ${node}`,
+      () => this.at(node).subscription.$get(),
+      record,
+    ).map((row) =>
       defined({
         node,
         status: asText(row.status) ?? 'unknown',
@@ -144,7 +154,7 @@ export class NodeInfoRepository {
 
   /** Average usage, oldest first. Gaps have a time, but no values. `GET /nodes/{node}/rrddata` */
   history(node: string, span: HistorySpan): ResultAsync<NodeUsagePoint[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the history of node ${node}`,
       () => this.at(node).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
       records,

@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import {deviceVotes, type QuorumDevice} from '../../domain/cluster/votes.js'
-import {ask, asNumber, asText, record, records, type Fields, asFlag} from '../reply.js'
+import {requestAndParse, asNumber, asText, record, records, type Fields, asFlag} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
@@ -9,7 +9,7 @@ import type {Connection} from '../../proxmox/connection.js'
 import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
 
 /** Current usage and version of a node. */
-export interface NodeFigures extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
+export interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
   /** Release of Proxmox VE, e.g. `8.4.1`. */
   readonly version?: string
   readonly loadAverage?: readonly number[]
@@ -24,7 +24,7 @@ export class NodeRepository {
   }
 
   /** The node's current usage, with the same values as in node lists. */
-  status(node: string): ResultAsync<NodeFigures, Failure> {
+  status(node: string): ResultAsync<NodeUsage, Failure> {
     return this.details(node).map((details) =>
       defined({
         version: details.version,
@@ -42,9 +42,11 @@ export class NodeRepository {
 
   /** `GET /nodes/{node}/version`. Every login may call it, and even a busy node answers at once. */
   version(node: string): ResultAsync<string, Failure> {
-    return ask(`read the version of node ${node}`, () => this.connection.api.nodes.$(node).version.$get(), record).map(
-      ({version}) => asText(version) ?? '',
-    )
+    return requestAndParse(
+      `read the version of node ${node}`,
+      () => this.connection.api.nodes.$(node).version.$get(),
+      record,
+    ).map(({version}) => asText(version) ?? '')
   }
 
   /** Size and free space of the node's root file system, where uploads are stored temporarily. */
@@ -57,7 +59,11 @@ export class NodeRepository {
 
   /** Votes of each node; `GET /cluster/config/nodes` (needs Sys.Audit on `/`). */
   votes(): ResultAsync<Map<string, number>, Failure> {
-    return ask('read the cluster configuration', () => this.connection.api.cluster.config.nodes.$get(), records).map(
+    return requestAndParse(
+      'read the cluster configuration',
+      () => this.connection.api.cluster.config.nodes.$get(),
+      records,
+    ).map(
       (rows) =>
         new Map(rows.map((row) => [asText(row.node) ?? asText(row.name) ?? '', asNumber(row.quorum_votes) ?? 1])),
     )
@@ -68,7 +74,11 @@ export class NodeRepository {
    * @param nodes number of nodes in the cluster
    */
   quorumDevice(nodes: number): ResultAsync<QuorumDevice | undefined, Failure> {
-    return ask('read the quorum device', () => this.connection.api.cluster.config.qdevice.$get(), record).map((row) => {
+    return requestAndParse(
+      'read the quorum device',
+      () => this.connection.api.cluster.config.qdevice.$get(),
+      record,
+    ).map((row) => {
       const host = asText(row['QNetd host'])
       const algorithm = asText(row['Algorithm'])
       const state = asText(row['State'])
@@ -84,17 +94,19 @@ export class NodeRepository {
 
   /** `GET /nodes/{node}/time`, in whole seconds (needs Sys.Audit on the node). */
   time(node: string): ResultAsync<NodeTime, Failure> {
-    return ask(`read the time of node ${node}`, () => this.connection.api.nodes.$(node).time.$get(), record).map(
-      (row) => {
-        const seconds = asNumber(row.time) ?? 0
-        return {
-          node,
-          timezone: asText(row.timezone) ?? 'UTC',
-          time: new Date(seconds * 1000).toISOString(),
-          utcOffsetSeconds: (asNumber(row.localtime) ?? seconds) - seconds,
-        }
-      },
-    )
+    return requestAndParse(
+      `read the time of node ${node}`,
+      () => this.connection.api.nodes.$(node).time.$get(),
+      record,
+    ).map((row) => {
+      const seconds = asNumber(row.time) ?? 0
+      return {
+        node,
+        timezone: asText(row.timezone) ?? 'UTC',
+        time: new Date(seconds * 1000).toISOString(),
+        utcOffsetSeconds: (asNumber(row.localtime) ?? seconds) - seconds,
+      }
+    })
   }
 
   /** Time zone of a node: `Europe/Berlin`. */
@@ -104,7 +116,7 @@ export class NodeRepository {
 
   /** Bridges and virtual networks that the login may use; `GET /nodes/{node}/network`. */
   bridges(node: string): ResultAsync<string[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the bridges of node ${node}`,
       () => this.connection.api.nodes.$(node).network.$get({type: 'any_bridge'}),
       records,
@@ -113,7 +125,11 @@ export class NodeRepository {
 
   /** `GET /nodes/{node}/status` (needs Sys.Audit on the node). */
   private read(node: string): ResultAsync<Fields, Failure> {
-    return ask(`read the status of node ${node}`, () => this.connection.api.nodes.$(node).status.$get(), record)
+    return requestAndParse(
+      `read the status of node ${node}`,
+      () => this.connection.api.nodes.$(node).status.$get(),
+      record,
+    )
   }
 }
 
@@ -161,7 +177,7 @@ export class NodePowerRepository {
    * (needs Sys.PowerMgmt)
    */
   command(node: string, command: 'reboot' | 'shutdown'): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `${command} node ${node}`,
       () => this.connection.api.nodes.$(node).status.$post({command}),
       z.unknown(),
@@ -170,6 +186,6 @@ export class NodePowerRepository {
 
   /** Sends a Wake-on-LAN packet and returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */
   wake(node: string): ResultAsync<string, Failure> {
-    return ask(`wake node ${node}`, () => this.connection.api.nodes.$(node).wakeonlan.$post(), z.string())
+    return requestAndParse(`wake node ${node}`, () => this.connection.api.nodes.$(node).wakeonlan.$post(), z.string())
   }
 }

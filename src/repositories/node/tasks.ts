@@ -6,7 +6,7 @@ import {outcomeOf, type TaskSummary} from '../../domain/task/task.js'
 import type {Upid} from '../../domain/task/upid.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 export interface TaskStatus {
@@ -37,7 +37,7 @@ export class TaskRepository {
   constructor(private readonly connection: Pick<Connection, 'api' | 'serverTime'>) {}
 
   status(upid: Upid): ResultAsync<TaskStatus, Failure> {
-    return ask(`read task ${upid.upid}`, () => this.task(upid).status.$get(), record).map((row) => {
+    return requestAndParse(`read task ${upid.upid}`, () => this.task(upid).status.$get(), record).map((row) => {
       const running = row.status !== 'stopped'
       return {
         running,
@@ -52,7 +52,7 @@ export class TaskRepository {
    * @param limit maximum number of lines; 0 for all
    */
   log(upid: Upid, start = 0, limit = 0): ResultAsync<string[], Failure> {
-    return ask(
+    return requestAndParse(
       `read the log of task ${upid.upid}`,
       () => this.task(upid).log.$get({start, limit}),
       z.union([records, record]),
@@ -69,7 +69,7 @@ export class TaskRepository {
    * `DELETE /nodes/{node}/tasks/{upid}`
    */
   stop(upid: Upid): ResultAsync<void, Failure> {
-    return ask(`stop task ${upid.upid}`, () => this.task(upid).$delete(), z.unknown()).map(() => undefined)
+    return requestAndParse(`stop task ${upid.upid}`, () => this.task(upid).$delete(), z.unknown()).map(() => undefined)
   }
 
   /** `GET /nodes/{node}/tasks`: newest first. Without Sys.Audit on the node, only the login's own tasks. */
@@ -87,7 +87,7 @@ export class TaskRepository {
       errors: filter.errorsOnly === true ? true : undefined,
       statusfilter: filter.endings === undefined ? undefined : filter.endings.join(','),
     })
-    return ask(
+    return requestAndParse(
       `list the tasks of node ${node}`,
       () => this.connection.api.nodes.$(node).tasks.$get(query),
       records,
@@ -96,7 +96,11 @@ export class TaskRepository {
 
   /** The recent tasks of all nodes in one request. Tasks of a node that has failed stay listed as running. `GET /cluster/tasks` */
   recent(): ResultAsync<TaskSummary[], Failure> {
-    return ask('list the tasks of the cluster', () => this.connection.api.cluster.tasks.$get(), records).map(summaries)
+    return requestAndParse(
+      'list the tasks of the cluster',
+      () => this.connection.api.cluster.tasks.$get(),
+      records,
+    ).map(summaries)
   }
 
   private task(upid: Upid) {

@@ -7,12 +7,12 @@ import {loadSchema, PVE_VERSIONS, type Schema} from '../../schema/schema.js'
 import {validateParameters} from '../../schema/validate.js'
 import {errorsByParameter} from '../../proxmox/reply.js'
 import type {EntryRequest} from '../entry.js'
-import {describing, reasonOf} from '../parameter-errors.js'
+import {schemaVersionFor, reasonOf} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
-import {ask, record, records} from '../reply.js'
+import {requestAndParse, record, records} from '../reply.js'
 
 /** The API schema of the server's release. It is loaded once, and shared by all readers. */
-export class ApiDescription {
+export class ReleaseSchema {
   /** False for releases newer than all descriptions, whose unknown parameters may be valid. */
   readonly isExact: boolean
   readonly #schema: Schema
@@ -20,7 +20,7 @@ export class ApiDescription {
 
   /** @param release e.g. `9.2` */
   constructor(readonly release: string) {
-    const version = describing(release, PVE_VERSIONS)
+    const version = schemaVersionFor(release, PVE_VERSIONS)
     this.isExact = version !== undefined
     this.#schema = loadSchema(version ?? PVE_VERSIONS.at(-1)!)
   }
@@ -50,7 +50,7 @@ export class ClusterReader {
 
   constructor(
     readonly pve: Pve,
-    readonly api: ApiDescription,
+    readonly api: ReleaseSchema,
   ) {}
 
   fresh(): ClusterReader {
@@ -64,12 +64,12 @@ export class ClusterReader {
 
   /** A GET request whose response is a list of objects. */
   rows(path: string, parameters: Parameters = {}): ResultAsync<Values[], Failure> {
-    return ask(`read ${path}`, () => this.#get(path, parameters), records)
+    return requestAndParse(`read ${path}`, () => this.#get(path, parameters), records)
   }
 
   /** A GET request whose response is an object. */
   object(path: string, parameters: Parameters = {}): ResultAsync<Values, Failure> {
-    return ask(`read ${path}`, () => this.#get(path, parameters), record)
+    return requestAndParse(`read ${path}`, () => this.#get(path, parameters), record)
   }
 
   /**

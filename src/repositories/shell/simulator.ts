@@ -2,7 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask} from '../reply.js'
+import {requestAndParse} from '../reply.js'
 
 const unsupported = z.object({unsupported: z.string()})
 const execReply = z.union([
@@ -19,11 +19,15 @@ export class SimulatorRepository {
   /** Runs a command on a simulated host. Input and output are base64. Without input, a command that needs it does not run. */
   exec(host: string, words: readonly string[], input?: string): ResultAsync<z.output<typeof execReply>, Failure> {
     const params = {host, command: JSON.stringify(words), ...(input !== undefined && {input})}
-    return ask(`run a command on simulated host ${host}`, () => this.send('post', 'exec', params), execReply)
+    return requestAndParse(
+      `run a command on simulated host ${host}`,
+      () => this.send('post', 'exec', params),
+      execReply,
+    )
   }
 
   connect(host: string): ResultAsync<z.output<typeof connectReply>, Failure> {
-    return ask(`connect to simulated host ${host}`, () => this.send('get', 'connect', {host}), connectReply)
+    return requestAndParse(`connect to simulated host ${host}`, () => this.send('get', 'connect', {host}), connectReply)
   }
 
   private async send(method: 'get' | 'post', name: string, params: Readonly<Record<string, string>>): Promise<unknown> {

@@ -6,7 +6,17 @@ import type {Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import type {RetentionMark} from '../../domain/backup/retention.js'
 import {VolumeApi} from './volume-api.js'
-import {ask, asFlag, asGuestType, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {
+  requestAndParse,
+  asFlag,
+  asGuestType,
+  asNumber,
+  asText,
+  record,
+  records,
+  upidText,
+  type Fields,
+} from '../reply.js'
 
 /** `POST /nodes/{node}/vzdump` */
 export interface VzdumpOptions {
@@ -66,7 +76,7 @@ export class BackupRepository extends VolumeApi {
    */
   run(node: string, options: VzdumpOptions): ResultAsync<string | undefined, Failure> {
     const {vmid, ...rest} = options
-    return ask(
+    return requestAndParse(
       `back up guest ${vmid} on node ${node}`,
       () => this.node(node).vzdump.$post({vmid: String(vmid), ...defined(rest)} as never),
       z.string(),
@@ -75,7 +85,7 @@ export class BackupRepository extends VolumeApi {
 
   /** The vzdump settings of the node; with a storage, its retention policy. */
   defaults(node: string, storage?: string): ResultAsync<{readonly storage?: string; readonly keep?: string}, Failure> {
-    return ask(
+    return requestAndParse(
       `read the backup defaults of node ${node}`,
       () => this.node(node).vzdump.defaults.$get(defined({storage})),
       record,
@@ -95,7 +105,7 @@ export class BackupRepository extends VolumeApi {
     volume: string,
     changes: {readonly notes?: string; readonly protected?: boolean},
   ): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `change backup ${volume}`,
       () =>
         this.at(node, storage)
@@ -107,7 +117,7 @@ export class BackupRepository extends VolumeApi {
 
   /** `GET …/vzdump/extractconfig`. */
   config(node: string, volume: string): ResultAsync<string, Failure> {
-    return ask(
+    return requestAndParse(
       `read the configuration in backup ${volume}`,
       () => this.node(node).vzdump.extractconfig.$get({volume}),
       z.string(),
@@ -116,7 +126,7 @@ export class BackupRepository extends VolumeApi {
 
   /** Shows which backups would be deleted, without deleting any; `GET …/prunebackups`. */
   prunePlan(node: string, storage: string, selection: PruneSelection): ResultAsync<PruneEntry[], Failure> {
-    return ask(
+    return requestAndParse(
       `preview the pruning of storage ${storage}`,
       () => this.at(node, storage).prunebackups.$get(pruneQuery(selection)),
       records,
@@ -125,7 +135,7 @@ export class BackupRepository extends VolumeApi {
 
   /** `DELETE …/prunebackups`, with its parameters in the query. Starts a `prunebackups` task. */
   prune(node: string, storage: string, selection: PruneSelection): ResultAsync<string, Failure> {
-    return ask(
+    return requestAndParse(
       `prune the backups on storage ${storage}`,
       () => this.at(node, storage).prunebackups.$delete(pruneQuery(selection)),
       upidText,
@@ -137,7 +147,7 @@ export class BackupRepository extends VolumeApi {
    * @param filepath `/`, or the `filepath` of an entry
    */
   files(node: string, storage: string, volume: string, filepath: string): ResultAsync<BackupFile[], Failure> {
-    return ask(
+    return requestAndParse(
       `list files in backup ${volume}`,
       () => this.at(node, storage)['file-restore'].list.$get({volume, filepath}),
       records,

@@ -1,7 +1,7 @@
 import {defined} from '../../domain/defined.js'
 import {failureFromRequest} from '../failure-from-request.js'
 import {VolumeApi} from './volume-api.js'
-import {asFlag, ask, asNumber, asText, record, records, upidText} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, upidText} from '../reply.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -22,7 +22,7 @@ export interface FileUpload {
 }
 
 /** The endpoint in use, and the nodes that can be reached directly. */
-export interface Entrances {
+export interface UploadEndpoints {
   readonly answering?: string
   readonly reachable: readonly string[]
 }
@@ -60,18 +60,18 @@ export class VolumeFileRepository extends VolumeApi {
     return this.connection
       .upload(`/nodes/${node}/storage/${storage}/upload`, form, {...options, node: through})
       .mapErr((error) => failureFromRequest(error, {what}))
-      .andThen(({data}) => ask(what, () => Promise.resolve(data), upidText))
+      .andThen(({data}) => requestAndParse(what, () => Promise.resolve(data), upidText))
   }
 
   /** `GET /cluster/status` and `GET /nodes` */
-  entrances(): ResultAsync<Entrances, Failure> {
+  uploadEndpoints(): ResultAsync<UploadEndpoints, Failure> {
     const get = (path: string) => async () =>
       this.connection.request('get', path).match(
         ({data}) => data,
         (error) => Promise.reject(error),
       )
-    return ask('read the cluster status', get('/cluster/status'), records).andThen((members) =>
-      ask('list the nodes', get('/nodes'), records).map(() => {
+    return requestAndParse('read the cluster status', get('/cluster/status'), records).andThen((members) =>
+      requestAndParse('list the nodes', get('/nodes'), records).map(() => {
         const answering = asText(members.find((row) => row.type === 'node' && asFlag(row.local))?.name)
         return {
           ...(answering !== undefined && {answering}),
@@ -113,7 +113,7 @@ export class DownloadRepository {
       ...(compression !== undefined && {compression}),
       ...(anyCertificate === true && {'verify-certificates': false}),
     }
-    return ask(
+    return requestAndParse(
       `download ${filename} to ${storage} on ${node}`,
       // The types of proxmox-api do not include the content type `import`.
       () =>
@@ -127,7 +127,7 @@ export class DownloadRepository {
 
   /** Size and name of a file on the web, requested by the node; `GET /nodes/{node}/query-url-metadata`. */
   facts(node: string, url: string, anyCertificate = false): ResultAsync<UrlFacts, Failure> {
-    return ask(
+    return requestAndParse(
       `read name and size of ${url} from ${node}`,
       () =>
         this.connection.api.nodes

@@ -8,7 +8,7 @@ import type {StorageRule} from '../../domain/snapshot/limits.js'
 import type {StorageDefinition, StorageOptions} from '../../domain/storage/definition.js'
 import {SHARED_TYPES} from '../../domain/storage/types.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {ask, asFlag, asText, records, type Fields} from '../reply.js'
+import {requestAndParse, asFlag, asText, records, type Fields} from '../reply.js'
 
 export type StorageParameters = Readonly<Record<string, Secret | boolean | number | string>>
 
@@ -29,7 +29,7 @@ export class StorageRepository {
 
   /** Lists all storages; `GET /storage`. Reading a single storage would need Datastore.Allocate. */
   list(): ResultAsync<StorageDefinition[], Failure> {
-    return ask('list the storages', () => this.connection.api.storage.$get(), records).map((rows) =>
+    return requestAndParse('list the storages', () => this.connection.api.storage.$get(), records).map((rows) =>
       rows.map((row) => definitionFrom(row)),
     )
   }
@@ -49,7 +49,7 @@ export class StorageRepository {
 
   /** `POST /storage` fails if the node cannot activate the storage; needs Datastore.Allocate on `/storage`. */
   add(storage: string, type: string, parameters: StorageParameters): ResultAsync<void, Failure> {
-    return ask(
+    return requestAndParse(
       `add storage ${storage}`,
       () => this.connection.api.storage.$post({storage, type, ...revealed(parameters)} as never),
       z.unknown(),
@@ -74,7 +74,7 @@ export class StorageRepository {
       ...(remove.length > 0 && {delete: remove.join(',')}),
       ...(digest !== undefined && {digest}),
     }
-    return ask(
+    return requestAndParse(
       `change storage ${storage}`,
       () => this.connection.api.storage.$(storage).$put(body as never),
       z.unknown(),
@@ -83,9 +83,11 @@ export class StorageRepository {
 
   /** Removes a storage from the configuration, but not its contents; `DELETE /storage/{storage}`. */
   remove(storage: string): ResultAsync<void, Failure> {
-    return ask(`remove storage ${storage}`, () => this.connection.api.storage.$(storage).$delete(), z.unknown()).map(
-      () => undefined,
-    )
+    return requestAndParse(
+      `remove storage ${storage}`,
+      () => this.connection.api.storage.$(storage).$delete(),
+      z.unknown(),
+    ).map(() => undefined)
   }
 }
 

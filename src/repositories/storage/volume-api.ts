@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {asFlag, ask, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -22,7 +22,7 @@ export abstract class VolumeApi {
 
   /** `GET …/content/{volume}`. Needs Datastore.Audit on the storage, or privileges on the guest that owns the volume. */
   facts(node: string, storage: string, volume: string): ResultAsync<VolumeFacts, Failure> {
-    return ask(
+    return requestAndParse(
       `read volume ${volume} on node ${node}`,
       () => this.at(node, storage).content.$(volume).$get(),
       record,
@@ -38,7 +38,7 @@ export abstract class VolumeApi {
 
   /** Starts an `imgdel` task; undefined if the volume is already deleted. Also succeeds if it did not exist. Needs Datastore.Allocate. */
   delete(node: string, storage: string, volume: string): ResultAsync<string | undefined, Failure> {
-    return ask(
+    return requestAndParse(
       `delete volume ${volume} on node ${node}`,
       () => this.at(node, storage).content.$(volume).$delete(),
       z.nullish(z.string()),
@@ -52,7 +52,7 @@ export abstract class VolumeApi {
     storage: string,
     filter: {readonly vmid?: number | undefined; readonly content?: string},
   ): ResultAsync<Fields[], Failure> {
-    return ask(
+    return requestAndParse(
       `list the ${what} of storage ${storage} on node ${node}`,
       () => this.at(node, storage).content.$get(defined({...filter})),
       records,

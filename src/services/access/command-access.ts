@@ -11,7 +11,7 @@ import type {CommandLine} from '../../domain/access/command-line.js'
 import {creationGrants} from '../../domain/access/creation-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestsCalled} from '../../domain/guest.js'
+import {findGuestsByName} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
@@ -135,7 +135,7 @@ export class CommandAccess extends Service {
   private guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
     return this.cluster
       .resources('vm')
-      .map(({guests}) => words.flatMap((word) => guestsCalled(guests, word).map(({vmid}) => `/vms/${vmid}`)))
+      .map(({guests}) => words.flatMap((word) => findGuestsByName(guests, word).map(({vmid}) => `/vms/${vmid}`)))
   }
 }
 

@@ -9,7 +9,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import type {PreparedRestore} from './restore-request.js'
-import {setWords} from './restore-route.js'
+import {setArgv} from './restore-route.js'
 
 /** Makes the changes that a restore request cannot express. Changes that are already made are skipped. */
 export class RestoreCompletion extends Service {
@@ -66,7 +66,7 @@ export class RestoreCompletion extends Service {
     guest: Guest,
     changes: Record<string, string>,
   ): Promise<string[]> {
-    const words = setWords(guest.type, guest.vmid, changes)
+    const words = setArgv(guest.type, guest.vmid, changes)
     const changed =
       route.via === 'ssh' && request.ssh !== undefined
         ? await request.ssh(guest.node, words)

@@ -5,12 +5,12 @@ import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, guestOnNode, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
-import {BackupInventoryService, type UnseenStorage} from './find.js'
+import {BackupInventoryService, type UnlistedStorage} from './find.js'
 import {BackupOwnerService, type OwnBackup} from './owner.js'
 import {GuestService} from '../lookup/guests.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {isInFuture} from '../../domain/time/clock.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 export interface GuestCoverage extends GuestOnNode {
@@ -39,7 +39,7 @@ export interface CoverageQuery {
 export interface CoverageReport {
   readonly guests: readonly GuestCoverage[]
   /** Storages that could not be listed. */
-  readonly unseen: readonly UnseenStorage[]
+  readonly unseen: readonly UnlistedStorage[]
   /** True if the backup jobs could not be read, which needs Sys.Audit on `/`. */
   readonly jobsUnseen: boolean
   /** Guests whose configuration could not be read. */
@@ -117,7 +117,7 @@ export class BackupCoverageService extends Service {
     const now = this.serverClock.now()
     const usable = backups.filter((backup) => backup.vmid === vmid && backup.type === type && isUsable(backup))
     const dated = usable.filter(({time}) => !isInFuture(Date.parse(time), now))
-    const config = await following(this.cluster, guest, (there) => this.guests.config(there, {current: true}))
+    const config = await followingMigration(this.cluster, guest, (there) => this.guests.config(there, {current: true}))
     return {
       guest,
       ...(config.isOk() && {excluded: excludedDisks(type, config.value)}),

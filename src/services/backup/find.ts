@@ -12,7 +12,7 @@ import {
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestsCalled, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -35,7 +35,7 @@ export interface Owner {
 }
 
 /** A storage that could not be listed. */
-export interface UnseenStorage {
+export interface UnlistedStorage {
   readonly storage: string
   readonly node: string
   readonly reason: string
@@ -44,7 +44,7 @@ export interface UnseenStorage {
 export interface BackupInventory {
   /** Newest first. */
   readonly backups: readonly Backup[]
-  readonly unseen: readonly UnseenStorage[]
+  readonly unseen: readonly UnlistedStorage[]
 }
 
 /** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
@@ -137,7 +137,7 @@ export class BackupInventoryService extends Service {
     owners: readonly Owner[] | undefined,
     signal?: AbortSignal,
   ): Promise<Result<BackupInventory, Failure>> {
-    const placed = backupPlaces(resources, places)
+    const placed = backupStoragesToList(resources, places)
     if (placed.isErr()) return err(placed.error)
     const {requested, unseen} = placed.value
     // A backup server lists the backups of a single guest faster.
@@ -149,7 +149,7 @@ export class BackupInventoryService extends Service {
       (place) => this.listBackups(place, vmid),
       {parallel: PARALLEL, signal},
     )
-    const missing: UnseenStorage[] = [...unseen]
+    const missing: UnlistedStorage[] = [...unseen]
     const backups: Backup[] = []
     const guests = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
     for (const [index, answer] of answers.entries()) {
@@ -200,10 +200,10 @@ export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'no
  * Returns the backup storages to list, and those that are unavailable.
  * Fails with `not-found` for an unknown node or storage, and `refused` if a named storage does not hold backups.
  */
-export function backupPlaces(
+export function backupStoragesToList(
   {nodes, storages}: ClusterResources,
   {node, storages: named}: BackupPlaces,
-): Result<{requested: BackupPlace[]; unseen: UnseenStorage[]}, Failure> {
+): Result<{requested: BackupPlace[]; unseen: UnlistedStorage[]}, Failure> {
   if (node !== undefined && !nodes.some((nodeEntry) => nodeEntry.node === node)) return err(nodeNotFound(node, nodes))
 
   const holding = storages.filter(({content}) => content.includes('backup'))
@@ -229,7 +229,7 @@ export function backupPlaces(
   const online = new Set(nodes.filter(({status}) => status !== 'offline').map((nodeEntry) => nodeEntry.node))
   const usable = (nodeStorage: NodeStorage): boolean => nodeStorage.available && online.has(nodeStorage.node)
   const requested: BackupPlace[] = []
-  const unseen: UnseenStorage[] = []
+  const unseen: UnlistedStorage[] = []
   for (const storage of new Set(seen.map((nodeStorage) => nodeStorage.storage))) {
     const entries = seen
       .filter((nodeStorage) => nodeStorage.storage === storage)
@@ -255,7 +255,7 @@ function named(backup: Backup, guests: ReadonlyMap<number | undefined, Guest>): 
 
 /** Finds the guest of backups by name; undefined if there is none. A number can be the VMID of a deleted guest. */
 function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | undefined, Failure> {
-  const found = guestsCalled(guests, name)
+  const found = findGuestsByName(guests, name)
   const [guest, another] = found
   if (guest !== undefined && another === undefined) return ok({vmid: guest.vmid, type: guest.type})
   if (guest !== undefined) return err(ambiguousGuest(name, found))
@@ -286,7 +286,7 @@ function noVolume(volume: string): Failure {
   })
 }
 
-function notFoundInListed(what: string, unseen: readonly UnseenStorage[]): Failure {
+function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Failure {
   return failure(
     'not-found',
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,

@@ -1,4 +1,4 @@
-import {madeAt} from '../../domain/backup/coverage.js'
+import {vmCreationTime} from '../../domain/backup/coverage.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -19,7 +19,7 @@ export function refusalInPlace(
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
   // Backups are looked up by VMID, so a name can also find the backups of an earlier guest with that VMID.
-  const isFormer = madeAt(config) > Date.parse(backup.time)
+  const isFormer = vmCreationTime(config) > Date.parse(backup.time)
   if (named !== backup.volume && (isFormer || !isSameGuest(target.type, config, saved.values))) {
     const why = isFormer
       ? 'the backup is from an earlier VM with the same VMID'

@@ -1,10 +1,10 @@
 import type {Result} from 'neverthrow'
 
 import type {Backup} from '../../domain/backup/backup.js'
-import {madeAt} from '../../domain/backup/coverage.js'
+import {vmCreationTime} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
-import {leavesOpen, type Failure} from '../../domain/failure.js'
+import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {isSameGuest} from '../../domain/guest/identity.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -36,12 +36,12 @@ export class BackupOwnerService extends Service {
     const foreign: B[] = []
     if (config.isErr()) return {foreign, ...(candidates.length > 0 && {unverified: config.error})}
     let unverified: Failure | undefined
-    for (const backup of candidates.filter(({time}) => Date.parse(time) >= madeAt(config.value))) {
+    for (const backup of candidates.filter(({time}) => Date.parse(time) >= vmCreationTime(config.value))) {
       const saved = await this.backups.config(backup.node, backup.volume)
       if (saved.isErr()) {
         unverified ??= saved.error
         // Stop if the server does not respond: every further request would also time out.
-        if (leavesOpen(saved.error)) break
+        if (isOutcomeUnknown(saved.error)) break
       } else if (isSameGuest(type, config.value, parseSavedConfig(saved.value).values)) {
         return {newest: backup, foreign, ...defined({unverified})}
       } else {

@@ -7,7 +7,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {missing} from '../../domain/placement/new-guest.js'
-import {guestLabel, guestNoun, guestsCalled, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
@@ -155,7 +155,7 @@ export class RestorePreparation extends Service {
     const running = status.value !== 'stopped'
     const refusal = refusalInPlace(target, read.value, saved, running, base)
     if (refusal !== undefined) return err(refusal)
-    const lack = await this.reach.lack(node, plan.reach)
+    const lack = await this.reach.unmetRequirement(node, plan.reach)
     return ok({
       ...base,
       node,
@@ -235,7 +235,7 @@ function otherGuest({backup: text}: RestoreRequest, {volume}: Backup, guest: Gue
   const address = parseBackupAddress(text)
   if (address.isErr() || 'volume' in address.value) return undefined
   const {guest: name} = address.value
-  if (guestsCalled([guest], name).length > 0) return undefined
+  if (findGuestsByName([guest], name).length > 0) return undefined
   return failure('conflict', `cannot overwrite ${guestLabel(guest)}: it is not called "${name}"`, {
     hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(volume)} --in-place`,
     details: {vmid: guest.vmid, node: guest.node, reason: 'other-guest'},

@@ -1,8 +1,8 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
-import {madeAt} from '../../domain/backup/coverage.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {vmCreationTime} from '../../domain/backup/coverage.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {isSameGuest} from '../../domain/guest/identity.js'
 import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
@@ -18,8 +18,8 @@ import {isInFuture} from '../../domain/time/clock.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
 import {BackupChangeService} from './change.js'
-import {backupPlaces, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
-import {following} from '../lookup/follow-guest.js'
+import {backupStoragesToList, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -76,7 +76,7 @@ export class BackupPruneService extends Service {
   /** A plan for each guest and storage with backups. */
   plan(request: PruneRequest): ResultAsync<Plan<PrunePreview, Pruned>[], Failure> {
     return this.cluster.resources(undefined, request.places.storages ?? 'all').andThen((resources) => {
-      const placed = backupPlaces(resources, request.places)
+      const placed = backupStoragesToList(resources, request.places)
       if (placed.isErr()) return errAsync(placed.error)
       return new ResultAsync(this.planAll(placed.value.requested, request, resources.guests)).map((previews) =>
         previews.map((preview) =>
@@ -175,14 +175,18 @@ export class BackupPruneService extends Service {
         ({mark, type, vmid}) => (mark === 'keep' || mark === 'remove') && type === guest.type && vmid === guest.vmid,
       )
       if (counted.every(({mark}) => mark === 'keep')) continue
-      const config = await following(this.cluster, guest, (located) => this.guests.config(located))
+      const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
       if (config.isErr()) continue
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
       // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately.
       const items = counted
         .filter((entry) => !foreign.value.includes(entry))
-        .map((entry) => ({entry, time: entry.time, group: entry.time * 1000 < madeAt(config.value) ? 'former' : 'own'}))
+        .map((entry) => ({
+          entry,
+          time: entry.time,
+          group: entry.time * 1000 < vmCreationTime(config.value) ? 'former' : 'own',
+        }))
       if (foreign.value.length === 0 && items.every(({group}) => group === 'own')) continue
       const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
       const decided = decideRetention(items, keep, zone !== undefined && isTimeZone(zone) ? zone : 'UTC')
@@ -205,13 +209,13 @@ export class BackupPruneService extends Service {
     const others: {entry: PruneEntry; saved: SavedConfig['values']}[] = []
     for (const entry of entries) {
       const text = await this.backups.config(node, entry.volume)
-      if (text.isErr() && leavesOpen(text.error)) return err(text.error)
+      if (text.isErr() && isOutcomeUnknown(text.error)) return err(text.error)
       if (text.isErr()) continue
       const saved = parseSavedConfig(text.value).values
       if (!isSameGuest(type, config, saved)) others.push({entry, saved})
     }
 
-    const concurrent = others.filter(({entry}) => entry.time * 1000 >= madeAt(config))
+    const concurrent = others.filter(({entry}) => entry.time * 1000 >= vmCreationTime(config))
     return ok(
       others
         .filter((other) => concurrent.some((known) => known === other || isSameGuest(type, known.saved, other.saved)))

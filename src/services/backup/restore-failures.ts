@@ -1,4 +1,4 @@
-import {goesOn} from '../operation/wait-options.js'
+import {isTaskStillRunning} from '../operation/wait-options.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -15,7 +15,7 @@ export function wasNotPermitted({message}: Failure): boolean {
  * Adds to a failure what the restore left behind. It can leave an incomplete VM, or delete the container that it was
  * replacing.
  */
-export async function withRemains(
+export async function withLeftovers(
   pve: Pve,
   failed: Failure,
   type: GuestType,
@@ -23,7 +23,7 @@ export async function withRemains(
   at?: number,
 ): Promise<Failure> {
   const vmid = at ?? failed.details?.['vmid']
-  if (failed.upid === undefined || goesOn(failed)) return failed
+  if (failed.upid === undefined || isTaskStillRunning(failed)) return failed
   if (typeof vmid !== 'number') return failed
   const left = await pve.repository(GuestRepository).config({type, vmid, node})
   const gone = left.isErr() && left.error.kind === 'not-found'
@@ -44,18 +44,18 @@ export async function withRemains(
 }
 
 /** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
-export function startLater(failed: Failure, {type, vmid}: Guest): Failure {
+export function withStartHint(failed: Failure, {type, vmid}: Guest): Failure {
   const noun = guestNoun(type)
   const start = `homelab proxmox ${topicOf(type)} start ${vmid}`
   const hint =
-    failed.upid !== undefined && goesOn(failed)
+    failed.upid !== undefined && isTaskStillRunning(failed)
       ? `The task is still running, and the ${noun} is stopped. To start it afterwards: homelab proxmox task wait ${shellWord(failed.upid)} && ${start}`
       : `The ${noun} is stopped. To start it: ${start}`
   return {...failed, hint}
 }
 
 /** Adds the command that restores the safety copy to a failure. */
-export function withCopy(failed: Failure, copy: BackupMade | undefined): Failure {
+export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined): Failure {
   if (copy === undefined) return failed
   const how = failed.details?.['leftBehind'] === false ? `--vmid ${copy.vmid}` : '--in-place --no-safety-copy'
   const back = `To restore the previous state: homelab proxmox backup restore ${shellWord(copy.volume)} ${how}`

@@ -79,13 +79,13 @@ export function restoreRoute(
   const removed = rootDeletions(type, {...values, ...virtualPorts(values, without)}, without)
   const lines = [...rootSettings(type, kept), ...removed.map((key) => `${key}: ${values[key]}`)]
   return safeTry(async function* () {
-    const needs = yield* beyondLogin(pve, lines)
+    const needs = yield* settingsNeedingRoot(pve, lines)
     const id = vmid ?? 'VMID'
     const disks = type === 'qemu' ? passedThroughDisks(kept) : {}
     const changes = {...disks, ...(removed.length > 0 && {delete: removed.join(',')})}
     const commands = [
-      restoreWords(type, volume, id, parameters),
-      ...(Object.keys(changes).length > 0 ? [setWords(type, id, changes)] : []),
+      restoreArgv(type, volume, id, parameters),
+      ...(Object.keys(changes).length > 0 ? [setArgv(type, id, changes)] : []),
     ]
     const command = commands.map((words) => shellLine(words)).join(' && ')
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
@@ -112,7 +112,7 @@ export function restoreRoute(
  * Returns the lines of `rootSettings` that the login cannot restore through the API. Fails only if an API request
  * fails.
  */
-export function beyondLogin(pve: Pve, lines: readonly string[]): ResultAsync<readonly string[], Failure> {
+export function settingsNeedingRoot(pve: Pve, lines: readonly string[]): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
     if (lines.length === 0 || (await isRootLogin(pve))) return ok([])
     if (!lines.includes(PRIVILEGED)) return ok(lines)
@@ -151,7 +151,7 @@ export function withoutKeys(values: SavedConfig['values'], keys: readonly string
 }
 
 /** Returns the command that does on a node what the restore request does. */
-export function restoreWords(type: GuestType, volume: string, vmid: number | string, parameters: Parameters): string[] {
+export function restoreArgv(type: GuestType, volume: string, vmid: number | string, parameters: Parameters): string[] {
   const [id, options] = [String(vmid), optionWords(parameters)]
   if (type === 'lxc') return ['pct', 'restore', id, volume, ...options]
   return Object.keys(parameters).every((key) => QMRESTORE_OPTIONS.has(key))
@@ -160,7 +160,7 @@ export function restoreWords(type: GuestType, volume: string, vmid: number | str
 }
 
 /** Returns the command that changes the configuration of a guest on its node. */
-export function setWords(type: GuestType, vmid: number | string, changes: Parameters): NodeCommand {
+export function setArgv(type: GuestType, vmid: number | string, changes: Parameters): NodeCommand {
   return nodeCommand('configureGuest', type === 'qemu' ? 'qm' : 'pct', vmid, ...optionWords(changes))
 }
 

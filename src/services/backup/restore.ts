@@ -1,7 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
 import {restoreDifferences, type Difference} from '../../domain/backup/differences.js'
 
@@ -16,13 +16,13 @@ import {NewGuestService, type NewGuestRequest} from '../create/submit.js'
 import {PowerService} from '../guest/power.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {knownTasks, startTask} from '../operation/repeat.js'
-import {goesOn, lasting, type WaitOptions} from '../operation/wait-options.js'
+import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {RestorePreparation} from './plan-restore.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
-import {startLater, wasNotPermitted, withCopy, withRemains} from './restore-failures.js'
-import {restoreWords} from './restore-route.js'
+import {withStartHint, wasNotPermitted, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
+import {restoreArgv} from './restore-route.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
@@ -133,7 +133,7 @@ export class BackupRestoreService extends Service {
           waitOptions,
         )
       : this.creations.create(newGuest, node, waitOptions))
-    if (made.isErr()) return err(await withRemains(this.pve, made.error, type, node))
+    if (made.isErr()) return err(await withLeftovers(this.pve, made.error, type, node))
     const {task, vmid: madeVmid} = made.value
     const fresh = {vmid: madeVmid, name: plan.name, type, node}
     // If another guest took the name, rename the restored guest instead of removing it: the restore may have taken
@@ -156,7 +156,7 @@ export class BackupRestoreService extends Service {
     )
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})
-      const stopped = await power.power('stop', target, {}, lasting(waitOptions, this.clock))
+      const stopped = await power.power('stop', target, {}, uninterruptible(waitOptions, this.clock))
       if (stopped.isErr()) return err(stopped.error)
     }
 
@@ -172,7 +172,7 @@ export class BackupRestoreService extends Service {
     const sent = await this.send(prepared, target.vmid, waitOptions)
     if (sent.isErr()) {
       const untouched = sent.error.kind !== 'outcome-unknown'
-      const failed = withCopy(sent.error, copy)
+      const failed = withSafetyCopyHint(sent.error, copy)
       return err(untouched ? await this.restartAfterFailure(failed, target, running, waitOptions) : failed)
     }
 
@@ -180,15 +180,22 @@ export class BackupRestoreService extends Service {
     waitOptions.onStep?.({text: what})
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
     const start = request.start ?? running
-    if (ended.isErr() && start && goesOn(ended.error)) return err(withCopy(startLater(ended.error, target), copy))
+    if (ended.isErr() && start && isTaskStillRunning(ended.error))
+      return err(withSafetyCopyHint(withStartHint(ended.error, target), copy))
     if (ended.isErr() && wasNotPermitted(ended.error))
-      return err(await this.restartAfterFailure(withCopy(ended.error, copy), target, running, waitOptions))
+      return err(await this.restartAfterFailure(withSafetyCopyHint(ended.error, copy), target, running, waitOptions))
     if (ended.isErr())
-      return err(withCopy(await withRemains(this.pve, ended.error, type, target.node, target.vmid), copy))
-    const finished = await this.finish(prepared, target.vmid, ended.value, start, lasting(waitOptions, this.clock))
+      return err(withSafetyCopyHint(await withLeftovers(this.pve, ended.error, type, target.node, target.vmid), copy))
+    const finished = await this.finish(
+      prepared,
+      target.vmid,
+      ended.value,
+      start,
+      uninterruptible(waitOptions, this.clock),
+    )
     return finished
       .map((done) => ({...done, ...defined({safetyCopy: copy})}))
-      .mapErr((failed) => withCopy(failed, copy))
+      .mapErr((failed) => withSafetyCopyHint(failed, copy))
   }
 
   /** Restarts the guest if it was running. Used when the restore failed before it changed anything. */
@@ -200,17 +207,17 @@ export class BackupRestoreService extends Service {
   ): Promise<Failure> {
     if (!ran) return failed
     waitOptions.onStep?.({text: `start ${guestLabel(target)} again`})
-    const started = await this.power.power('start', target, {}, lasting(waitOptions, this.clock))
+    const started = await this.power.power('start', target, {}, uninterruptible(waitOptions, this.clock))
     if (started.isOk()) return {...failed, message: `${failed.message}; ${guestLabel(target)} is running again`}
     const message = `${failed.message}; ${guestLabel(target)} could not be started again (${started.error.message})`
-    return startLater({...failed, message}, target)
+    return withStartHint({...failed, message}, target)
   }
 
   private async send(prepared: PreparedRestore, vmid: number, options: WaitOptions): Promise<Result<string, Failure>> {
     const {backup, node, plan, request, route, target, type} = prepared
     const task = {node, type: taskTypeOf(type), vmid}
     if (route.via === 'ssh' && request.ssh !== undefined)
-      return startAsRoot(this.pve, request.ssh, restoreWords(type, backup.volume, vmid, plan.parameters), task)
+      return startAsRoot(this.pve, request.ssh, restoreArgv(type, backup.volume, vmid, plan.parameters), task)
     const known = await knownTasks(this.pve, task)
     const send = () => this.newGuests.create(type, node, vmid, target?.name ?? '', parametersOf(type, backup, plan))
     return startTask(this.pve, {...task, known}, send, options)
@@ -251,7 +258,7 @@ export class BackupRestoreService extends Service {
       if (started.isErr()) {
         return err({
           ...started.error,
-          message: `${guestLabel(guest)} was restored, but ${leavesOpen(started.error) ? 'it is unknown whether it was started' : 'could not be started'}: ${started.error.message}`,
+          message: `${guestLabel(guest)} was restored, but ${isOutcomeUnknown(started.error) ? 'it is unknown whether it was started' : 'could not be started'}: ${started.error.message}`,
           details: {...started.error.details, vmid, node, restored: true, ...(differences.length > 0 && {differences})},
         })
       }

@@ -12,7 +12,7 @@ import {BackupWatch} from './watch.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {checkDeadline} from '../operation/wait-options.js'
-import {following, whereNow} from '../lookup/follow-guest.js'
+import {followingMigration, locateGuest} from '../lookup/follow-guest.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
@@ -73,7 +73,7 @@ export class BackupRunService extends Service {
   }
 
   /** Plans a backup that is queued behind others. The guest and the storage are checked only when the backup starts. */
-  later(guest: Guest, request: BackupRequest, onBusy: OnBusy): Result<Plan<object, BackupResult>, Failure> {
+  planQueued(guest: Guest, request: BackupRequest, onBusy: OnBusy): Result<Plan<object, BackupResult>, Failure> {
     const run = async (options: ApplyOptions): Promise<Result<BackupResult, Failure>> => {
       const made = await this.run(guest, request, options, onBusy)
       if (made.isOk() && 'volume' in made.value) for (const text of made.value.warnings ?? []) options.onWarning?.(text)
@@ -98,7 +98,7 @@ export class BackupRunService extends Service {
       const tried = await (options.detach === true ? attempt() : this.#turns.run(here.node, attempt))
       if (tried.isErr()) return err(tried.error)
       if (tried.value !== 'moved') return ok(tried.value)
-      const now = await whereNow(this.cluster, guest)
+      const now = await locateGuest(this.cluster, guest)
       if (now.isErr()) return err(now.error)
       if (moves >= MAX_MOVES || now.value.node === guest.node) return err(nothingDone(now.value))
       guest = now.value
@@ -140,10 +140,10 @@ export class BackupRunService extends Service {
     const sent = await this.submission.send(guest, state, request, known, options)
     if (sent.isErr()) return err(sent.error)
     if (sent.value === undefined) return ok('moved')
-    const first = await this.submission.earlier(guest, sent.value, known)
+    const first = await this.submission.findEarlierTask(guest, sent.value, known)
     if (first !== undefined) {
       // Another client started its backup first. Cancel ours, which is still queued.
-      await this.submission.withdraw(sent.value, guest, options)
+      await this.submission.cancel(sent.value, guest, options)
       return join(first)
     }
 
@@ -152,8 +152,8 @@ export class BackupRunService extends Service {
     options.onStep?.({text: what})
     const ended = await this.watch.wait(sent.value, guest.vmid, what, options)
     const made = ended.isErr()
-      ? await this.verification.afterSilence(guest, state, before, sent.value, ended.error)
-      : await this.verification.judge(guest, state, before, ended.value)
+      ? await this.verification.verifyAfterNodeLoss(guest, state, before, sent.value, ended.error)
+      : await this.verification.verifyResult(guest, state, before, ended.value)
     return made.map(complete)
   }
 
@@ -177,7 +177,7 @@ export class BackupRunService extends Service {
   > {
     const {backups, cluster, guests, storages, taskList} = this
     // Backups do not include pending changes, so read the active configuration.
-    const found = await following(cluster, listed, (guest) =>
+    const found = await followingMigration(cluster, listed, (guest) =>
       guests.config(guest, {current: true}).map((config) => ({guest, config})),
     )
     if (found.isErr()) return err(found.error)

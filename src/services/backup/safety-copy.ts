@@ -4,7 +4,7 @@ import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
 
 import type {Backup} from '../../domain/backup/backup.js'
 import type {Failure} from '../../domain/failure.js'
-import {goesOn, lasting, type WaitOptions} from '../operation/wait-options.js'
+import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {BackupChangeService} from './change.js'
 import {BackupRunService} from './run.js'
 import {BackupSubmission} from './send.js'
@@ -48,9 +48,9 @@ export class SafetyCopies extends Service {
   /** Cancels the backup task if the command stopped waiting for it, because the task would keep the guest locked. */
   private async cancelRunningBackup(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
     const {hint: _hint, upid, ...rest} = failed
-    if (upid === undefined || !goesOn(failed) || failed.details?.['adopted'] === true) return failed
+    if (upid === undefined || !isTaskStillRunning(failed) || failed.details?.['adopted'] === true) return failed
     waitOptions.onStep?.({text: `stop the safety copy of ${guestLabel(target)}`})
-    await this.submission.withdraw(upid, target, lasting(waitOptions, this.clock))
+    await this.submission.cancel(upid, target, uninterruptible(waitOptions, this.clock))
     return rest
   }
 }

@@ -65,7 +65,7 @@ export class BackupSubmission extends Service {
   }
 
   /** UPID of another backup task that was started immediately before ours; undefined if ours has already ended. */
-  async earlier(guest: Guest, ours: string, known: ReadonlySet<string>): Promise<string | undefined> {
+  async findEarlierTask(guest: Guest, ours: string, known: ReadonlySet<string>): Promise<string | undefined> {
     const tasks = await this.newTasks(guest, known)
     const own = tasks.find(({upid}) => upid === ours)
     const [first] = tasks.filter(({state, upid}) => upid === ours || state !== 'failed')
@@ -73,7 +73,7 @@ export class BackupSubmission extends Service {
   }
 
   /** Cancels our queued backup task. */
-  async withdraw(upid: string, guest: Guest, {onStep: _, ...quiet}: WaitOptions): Promise<void> {
+  async cancel(upid: string, guest: Guest, {onStep: _, ...quiet}: WaitOptions): Promise<void> {
     const task = parseUpid(upid)
     if (task === undefined) return
     await this.taskList.stop(task)

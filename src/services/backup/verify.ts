@@ -12,7 +12,7 @@ import {backupFrom} from './find.js'
 import {taskFailure} from '../task/causes.js'
 import {BackupWatch, type EndedBackup} from './watch.js'
 import type {WaitOptions} from '../operation/wait-options.js'
-import {whereNow} from '../lookup/follow-guest.js'
+import {locateGuest} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** How many times to list the storage, because a new volume can appear after its task has ended. */
@@ -61,7 +61,7 @@ export class BackupVerification extends Service {
     return ok(found === undefined ? undefined : {...made(guest, state, found, report), adopted: true})
   }
 
-  async judge(
+  async verifyResult(
     guest: Guest,
     state: StorageState,
     before: ReadonlySet<string>,
@@ -81,7 +81,7 @@ export class BackupVerification extends Service {
     }
 
     if (entry === undefined || /unable to find VM/.test(entry.error ?? '')) {
-      const now = await whereNow(this.cluster, guest)
+      const now = await locateGuest(this.cluster, guest)
       if (now.isOk() && now.value.node !== guest.node) return ok('moved')
     }
 
@@ -91,7 +91,7 @@ export class BackupVerification extends Service {
   }
 
   /** Checks the shared storage for a complete backup after the task's node went offline. */
-  async afterSilence(
+  async verifyAfterNodeLoss(
     guest: Guest,
     state: StorageState,
     before: ReadonlySet<string>,

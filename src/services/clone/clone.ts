@@ -12,7 +12,7 @@ import {Visibility} from '../access/visibility.js'
 import {VmidPicker} from '../create/free-vmid.js'
 import {NameClaim} from '../create/name-claim.js'
 import {TakenCheck} from '../create/taken.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {resolveGuest} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -114,7 +114,7 @@ export class GuestCloneService extends Service {
       .asyncAndThen((guest) => okAsync(guest))
       .orElse((missing) => this.pve.service(Visibility).explain<Guest>(missing, guests.length))
       .andThen((listed) =>
-        following(this.cluster, listed, (guest) =>
+        followingMigration(this.cluster, listed, (guest) =>
           ResultAsync.combine([this.guests.config(guest, defined({snapshot})), this.guests.status(guest)] as const).map(
             ([config, status]) => ({guest: {...guest, status} as Guest, config}),
           ),

@@ -1,7 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestNoun, guestsCalled, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {closest} from '../../domain/text/suggest.js'
@@ -17,7 +17,7 @@ export function findTemplate(
   type: GuestType,
   nameOrId: string,
 ): Result<readonly Guest[], Failure> {
-  const called = guestsCalled(guests, nameOrId)
+  const called = findGuestsByName(guests, nameOrId)
   const templates = called.filter((guest) => guest.template && guest.type === type)
   const crowded = templates.find((a) => templates.some((b) => b !== a && b.node === a.node))
   // A number can be the VMID of one guest and the name of another, which is ambiguous.

@@ -9,9 +9,9 @@ import {withOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {cloneNeeds, guestNeeds} from '../../domain/placement/needs.js'
-import {missing, type RoomNeed} from '../../domain/placement/new-guest.js'
+import {missing, type VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import {placeClone, type Candidate, type Placement} from '../../domain/placement/placement.js'
-import {promisedOn} from '../../domain/placement/planned-guest.js'
+import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {usesLocalStorage} from '../../repositories/failure.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
@@ -22,10 +22,10 @@ import {hasSteps, type Finish} from '../create/finish.js'
 import {checkRootOnly, nativeOptions, setLine} from '../create/native.js'
 import {placementReport, templateSource, type PlacementReport} from '../create/report.js'
 import {
-  bound,
+  withClassReason,
   memoryFor,
   requirementsOf,
-  startWords,
+  describeStartSteps,
   vmidsFor,
   type GuestCreateRequest,
   type NamedGuest,
@@ -91,7 +91,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
             after: [
               ...optionSteps(options),
               ...(finish.diskBytes === undefined ? [] : [`grow the boot disk to ${formatSize(finish.diskBytes)}`]),
-              ...startWords(request),
+              ...describeStartSteps(request),
             ],
             parameters: options,
             warnings: [],
@@ -108,7 +108,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
   private linkable(source: Guest): ResultAsync<Config, Failure> {
     return this.config(source).andThen((config) => {
       if (!this.order.linked) return okAsync(config)
-      const possible = this.pve.repository(SnapshotRepository).possible(source, 'clone')
+      const possible = this.pve.repository(SnapshotRepository).hasFeature(source, 'clone')
       // If this cannot be checked, the server decides when it creates the clone.
       return possible
         .orElse(() => okAsync(true))
@@ -157,7 +157,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         return {
           ...needs,
           obstacle: isHere ? undefined : (cloneObstacle(question, resources)?.message ?? needs.pins[0]),
-          storages: [...(await this.volumesOf(candidate)), ...promisedOn(node, resources)],
+          storages: [...(await this.volumesOf(candidate)), ...reservedSpaceOn(node, resources)],
           overcommit: request.overcommit === true,
         }
       },
@@ -183,7 +183,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
   }
 
   /** Space for the copied disks, the growth of the boot disk, and additional disks. */
-  private async volumesOf(candidate: Candidate): Promise<RoomNeed[]> {
+  private async volumesOf(candidate: Candidate): Promise<VolumeSpaceNeed[]> {
     const {linked, recipe, request} = this.order
     const grown = this.growthOf(candidate)
     if (linked && grown === undefined && recipe.storages(request, '').length === 0) return []
@@ -333,7 +333,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
 
   private report({candidate, placement}: Placed): PlacementReport {
     const {request} = this.order
-    return bound(request, placementReport(request.node !== undefined, placement, candidate))
+    return withClassReason(request, placementReport(request.node !== undefined, placement, candidate))
   }
 
   private config(source: Guest): ResultAsync<Config, Failure> {

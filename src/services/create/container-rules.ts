@@ -4,8 +4,8 @@ import {checkMemory} from '../../domain/create/memory.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {containerSettings, type RequestedSettings} from '../../domain/create/differences.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestsCalled, type Guest} from '../../domain/guest.js'
-import {leavesStorageOpen} from '../../domain/create/new-container.js'
+import {findGuestsByName, type Guest} from '../../domain/guest.js'
+import {needsDefaultStorage} from '../../domain/create/new-container.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Service} from '../service.js'
 import {ContainerNewMaker} from './new-container.js'
@@ -47,10 +47,10 @@ export class ContainerCreation extends Service implements GuestCreation<Containe
     ]
   }
 
-  leavesStorageOpen(request: ContainerCreateRequest, {guests}: ClusterResources): boolean {
+  needsDefaultStorage(request: ContainerCreateRequest, {guests}: ClusterResources): boolean {
     const {layers, setup, source} = request
     if (source.kind === 'appliance' && isTemplate(source.name, guests)) return source.linked !== true
-    return leavesStorageOpen({creation: creationOn(undefined, layers), setup})
+    return needsDefaultStorage({creation: creationOn(undefined, layers), setup})
   }
 
   /** Checks nothing: only OCI images need a newer release, and their lookup checks that. */
@@ -70,5 +70,5 @@ export class ContainerCreation extends Service implements GuestCreation<Containe
 }
 
 function isTemplate(nameOrId: string, guests: readonly Guest[]): boolean {
-  return guestsCalled(guests, nameOrId).some(({template, type}) => template && type === 'lxc')
+  return findGuestsByName(guests, nameOrId).some(({template, type}) => template && type === 'lxc')
 }

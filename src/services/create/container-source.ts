@@ -1,11 +1,11 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
-import {appliancesCalled} from '../../domain/file/appliance.js'
+import {findAppliances} from '../../domain/file/appliance.js'
 import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-reference.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestsCalled, type Guest} from '../../domain/guest.js'
+import {findGuestsByName, type Guest} from '../../domain/guest.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
@@ -13,9 +13,9 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import {VolumeFileService} from '../file/files.js'
-import {FileArrivals} from '../file/arrival.js'
+import {FileTransfers} from '../file/arrival.js'
 import {VolumeFinder} from '../file/find.js'
-import {placesOf, requireOci} from '../file/place.js'
+import {storagesForContent, requireOci} from '../file/place.js'
 
 const SEE_TEMPLATES =
   'To list the templates on your storages: homelab proxmox template files; to list downloadable templates: homelab proxmox template available'
@@ -67,7 +67,7 @@ export class ContainerSourceService extends Service {
   private readonly volumes = this.pve.service(VolumeFinder)
   private readonly templates = this.pve.repository(TemplateRepository)
   private readonly releases = this.pve.service(ReleaseGate)
-  private readonly arrivals = this.pve.service(FileArrivals)
+  private readonly arrivals = this.pve.service(FileTransfers)
 
   /** Finds the requested template. Sends only GET requests. */
   find(
@@ -122,11 +122,11 @@ export class ContainerSourceService extends Service {
   ): Promise<Result<FoundSource, Failure>> {
     const listed = await this.listed(resources, node)
     if (listed.isErr()) return err(listed.error)
-    const found = appliancesCalled(listed.value, source.name)
+    const found = findAppliances(listed.value, source.name)
     if (found.isOk()) return ok({source, volumeOn: (at) => found.value.find(({on}) => on(at))?.volume})
     if (found.error.kind !== 'not-found') return err(found.error)
 
-    const called = guestsCalled(resources.guests, source.name)
+    const called = findGuestsByName(resources.guests, source.name)
     const container = called.find((guest) => guest.type === 'lxc')
     const template = called.find((guest) => guest.template)
     if (container === undefined && template !== undefined) return err(ofVms(source, template))
@@ -156,7 +156,7 @@ export class ContainerSourceService extends Service {
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node
     const catalogue = requested === undefined ? ok([]) : await this.templates.offered(requested)
     // If the catalogue cannot be read, still report that no storage has the template.
-    const offered = appliancesCalled(catalogue.unwrapOr([]), source.name)
+    const offered = findAppliances(catalogue.unwrapOr([]), source.name)
     if (offered.isErr()) return err(offered.error.kind === 'ambiguous-name' ? offered.error : missing)
     const file = offered.value[0]?.file ?? source.name
     if (!options.download) {
@@ -205,7 +205,7 @@ export class ContainerSourceService extends Service {
   private listed(resources: ClusterResources, node: string | undefined) {
     return new ResultAsync(this.files.listIn('vztmpl', resources, {node})).map(({files}) =>
       files.map(({name, nodes, storage, volume}) => {
-        const suitable = placesOf('vztmpl', resources, {node, storage}).map((place) => place.node)
+        const suitable = storagesForContent('vztmpl', resources, {node, storage}).map((place) => place.node)
         return {file: name, volume, on: (at: string) => nodes.includes(at) && suitable.includes(at)}
       }),
     )

@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
-import {goesOn} from '../operation/wait-options.js'
+import {isTaskStillRunning} from '../operation/wait-options.js'
 import type {Expected} from './existing.js'
 import {GuestFinishService} from './finish.js'
 import {NameClaim} from './name-claim.js'
@@ -82,7 +82,7 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
     const failed = made.isErr() ? made.error : undefined
     const vmid = failed?.details?.['vmid']
     // Without a running task and a VMID, nothing was created yet.
-    const isUnderWay = failed?.upid !== undefined && typeof vmid === 'number' && goesOn(failed)
+    const isUnderWay = failed?.upid !== undefined && typeof vmid === 'number' && isTaskStillRunning(failed)
     const undone = isUnderWay
       ? await this.finisher.undo({vmid, name, type, node}, {at: what, done: [], cause: failed}, options)
       : failed

@@ -16,10 +16,10 @@ import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
-import {whereNow} from '../lookup/follow-guest.js'
+import {locateGuest} from '../lookup/follow-guest.js'
 import {changeOf} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
-import {patience, type WaitOptions} from '../operation/wait-options.js'
+import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {GuestFinishService, type Finish, type FinishStep, type SetupSteps} from './finish.js'
 import type {GuestCreateRequest} from './request.js'
@@ -65,7 +65,7 @@ export class ExistingGuests extends Service {
       // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
       const mayBeOutdated =
         listed.lock !== undefined || listed.pool !== (expected.settings?.creation.pool ?? listed.pool)
-      return (mayBeOutdated ? whereNow(this.cluster, listed) : okAsync<Guest, Failure>(listed))
+      return (mayBeOutdated ? locateGuest(this.cluster, listed) : okAsync<Guest, Failure>(listed))
         .andThen((found) => this.checkUnlocked(found).map((status) => ({...found, status})))
         .andThen((guest) =>
           this.guests.config(guest).andThen((config) => {
@@ -77,7 +77,7 @@ export class ExistingGuests extends Service {
   }
 
   /** Recovers from a failed creation: if another client has just created the same guest, uses that guest. */
-  or<Created>(
+  orExisting<Created>(
     created: ResultAsync<Created, Failure>,
     type: GuestType,
     expected: Expected,
@@ -193,7 +193,7 @@ export class ExistingGuests extends Service {
         options.onStep?.({text: `waiting for ${what}`})
         return undefined
       },
-      patience(options, this.clock, pollDelay, what),
+      pollingOptions(options, this.clock, pollDelay, what),
     )
   }
 

@@ -5,9 +5,9 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin, withOrigin, withoutOrigin} from '../../domain/guest-config/origin.js'
 import {topicOf, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
-import {isAlreadyRunning, isGuestNotThere} from '../../repositories/failure.js'
+import {isAlreadyRunning, isGuestNotOnNode} from '../../repositories/failure.js'
 import {orUnknown} from '../lookup/guests.js'
-import {repeatedIfLocked, repeatedIfLost} from '../operation/repeat.js'
+import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
@@ -15,7 +15,7 @@ import type {TaskReport} from '../../domain/task/task.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {Service} from '../service.js'
 import {WaitService} from '../guest/wait.js'
-import {goesOn, lasting, type WaitOptions} from '../operation/wait-options.js'
+import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 
 /** A new guest that already exists on the server. */
@@ -284,8 +284,8 @@ export class GuestFinishService extends Service {
     what: string,
     waitOptions: WaitOptions,
   ): Promise<Result<TaskReport | undefined, Failure>> {
-    return repeatedIfLocked(() =>
-      repeatedIfLost(send).andThen((upid): ResultAsync<TaskReport | undefined, Failure> => {
+    return retryIfLocked(() =>
+      retryIfLost(send).andThen((upid): ResultAsync<TaskReport | undefined, Failure> => {
         if (upid === undefined) return okAsync(undefined)
         waitOptions.onStep?.({text: what})
         return this.tasks.waitOk(upid, what, waitOptions)
@@ -322,14 +322,14 @@ export class GuestFinishService extends Service {
   async undo(guest: FreshGuest, broken: BrokenCreation, waitOptions: WaitOptions): Promise<Failure> {
     const {at, cause} = broken
     const label = guestLabel(guest)
-    const removed = await this.remove(guest, broken, lasting(waitOptions, this.clock))
+    const removed = await this.remove(guest, broken, uninterruptible(waitOptions, this.clock))
     // If the user has interrupted the command, its exit code is kept.
     const kindOr = (kind: Failure['kind']) => (cause.kind === 'interrupted' ? cause.kind : kind)
     const details = {...detailsOf(guest, broken), cause: cause.kind}
     const {hint: _, upid: __, ...stopped} = cause
     if (removed.isOk()) {
       const message = `${label} was removed because the step "${at}" failed: ${cause.message}`
-      return {...(goesOn(cause) ? stopped : cause), kind: kindOr('rolled-back'), message, details}
+      return {...(isTaskStillRunning(cause) ? stopped : cause), kind: kindOr('rolled-back'), message, details}
     }
 
     return {
@@ -349,11 +349,11 @@ export class GuestFinishService extends Service {
   ): Promise<Result<unknown, Failure>> {
     const label = guestLabel(guest)
     const stopped =
-      goesOn(cause) && cause.upid !== undefined
+      isTaskStillRunning(cause) && cause.upid !== undefined
         ? await this.tasks.planStop(cause.upid).andThen((plan) => plan.apply(waitOptions))
         : undefined
     const status = await this.guests.status(guest)
-    if (status.isErr() && isGuestNotThere(status.error)) return ok(undefined)
+    if (status.isErr() && isGuestNotOnNode(status.error)) return ok(undefined)
     // Proxmox VE removes the guest of a failed creation itself, so the VMID may now belong to another client's guest.
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
     if (!isOurs) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)

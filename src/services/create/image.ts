@@ -6,7 +6,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
-import {FileArrivals} from '../file/arrival.js'
+import {FileTransfers} from '../file/arrival.js'
 import {Service} from '../service.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
@@ -25,7 +25,7 @@ export interface ImageFile {
 
 /** Cloud images on storages, and their download. */
 export class ImageService extends Service {
-  private readonly arrivals = this.pve.service(FileArrivals)
+  private readonly arrivals = this.pve.service(FileTransfers)
   private readonly downloads = this.pve.repository(DownloadRepository)
 
   /**
@@ -35,7 +35,7 @@ export class ImageService extends Service {
   async find(image: ImageUrl, node: string, {shared, storage}: NodeStorage): Promise<Result<ImageFile, Failure>> {
     const volume = `${storage}:import/${image.file}`
     const place = {node, storage, shared, nodes: [node]}
-    const listed = await this.arrivals.there({content: 'import', name: image.file, place})
+    const listed = await this.arrivals.findExisting({content: 'import', name: image.file, place})
     if (listed.isErr()) return err(listed.error)
     const existing = listed.value
     const file = {node, storage, shared, volume, present: existing !== undefined}

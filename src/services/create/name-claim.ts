@@ -2,8 +2,8 @@ import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
-import {Namesakes, spareName} from '../lookup/namesakes.js'
-import {lasting, type WaitOptions} from '../operation/wait-options.js'
+import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
+import {uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {GuestFinishService, type FreshGuest} from './finish.js'
 
@@ -11,7 +11,7 @@ import {GuestFinishService, type FreshGuest} from './finish.js'
 export class NameClaim extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
   private readonly finisher = this.pve.service(GuestFinishService)
-  private readonly namesakes = this.pve.service(Namesakes)
+  private readonly namesakes = this.pve.service(NameConflicts)
 
   /**
    * Makes sure that no other guest got the name of a new guest in the meantime. Otherwise the new guest is removed.
@@ -31,7 +31,7 @@ export class NameClaim extends Service {
     waitOptions: WaitOptions,
   ): Promise<Failure> {
     const {name, node, type, vmid} = guest
-    const spare = spareName(name, vmid)
+    const spare = fallbackName(name, vmid)
     const values = type === 'qemu' ? {name: spare} : {hostname: spare}
     const renamed = await this.configs.change(guest, `rename ${guestLabel(guest)}`, values, {inTask: false})
     const left = {...guest, name: renamed.isOk() ? spare : name}
@@ -50,7 +50,7 @@ export class NameClaim extends Service {
     const undone = await this.finisher.undo(
       left,
       {at: 'create', done: ['create'], cause},
-      lasting(waitOptions, this.clock),
+      uninterruptible(waitOptions, this.clock),
     )
     return undone.kind === 'rolled-back' ? {...cause, hint: 'Choose another name, or add --if-not-exists'} : undone
   }

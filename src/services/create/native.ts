@@ -31,7 +31,7 @@ export function nativeOptions(
 }
 
 /** Details for refusing options that only root@pam may set. */
-export interface RootQuestion {
+export interface RootOnlyCheck {
   readonly node: string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
   readonly rootLogin: boolean
@@ -45,7 +45,7 @@ export interface RootQuestion {
  */
 export function checkRootOnly(
   rootOnly: readonly {readonly key: string; readonly why: string}[],
-  {line, node, rootLogin}: RootQuestion,
+  {line, node, rootLogin}: RootOnlyCheck,
 ): Result<void, Failure> {
   if (rootLogin || rootOnly.length === 0) return ok(undefined)
   const keys = [...new Set(rootOnly.map(({key}) => key))]

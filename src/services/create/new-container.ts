@@ -4,22 +4,22 @@ import {
   containerBridges,
   containerStorageNeeds,
   DEFAULT_CONTAINER_MEMORY_BYTES,
-  leavesStorageOpen,
+  needsDefaultStorage,
   newContainerOptions,
 } from '../../domain/create/new-container.js'
 import {rootOnlyContainerOptions} from '../../domain/create/root-options.js'
 import {otherSource} from '../../domain/create/unfinished.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
-import {promisedOn} from '../../domain/placement/planned-guest.js'
+import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {defaultStorage} from '../../domain/storage/choose.js'
 import {checkNode} from '../lookup/node.js'
 import {checkRootOnly, nativeOptions} from './native.js'
 import {
-  bound,
+  withClassReason,
   requirementsOf,
   memoryFor,
-  startWords,
+  describeStartSteps,
   vmidsFor,
   type ContainerCreateRequest,
   type NamedGuest,
@@ -86,7 +86,7 @@ class PreparedContainers implements PreparedGuests {
       (node) => ({
         bridges: containerBridges({creation: creationOn(node, layers), setup}),
         devices: [],
-        storages: [...this.volumesOn(node, resources), ...promisedOn(node, resources)],
+        storages: [...this.volumesOn(node, resources), ...reservedSpaceOn(node, resources)],
         overcommit: this.request.overcommit === true,
       }),
       new Map(),
@@ -116,7 +116,7 @@ class PreparedContainers implements PreparedGuests {
     const line = () => guestCommand('lxc', 'create', [vmid ?? 'VMID', volume], options)
     const rootOnly = rootOnlyContainerOptions(parameters, setup.privileged ?? false)
     return checkRootOnly(rootOnly, {node, rootLogin, line}).map(() => {
-      const placed = {...place, placement: bound(this.request, place.placement)}
+      const placed = {...place, placement: withClassReason(this.request, place.placement)}
       const isMissing = this.found.volumeOn(node) === undefined
       return {
         ...guest,
@@ -126,7 +126,7 @@ class PreparedContainers implements PreparedGuests {
         storages,
         before: isMissing ? [`fetch ${volume}`] : [],
         making: `create from ${volume}`,
-        after: startWords(this.request),
+        after: describeStartSteps(this.request),
         parameters,
         warnings: [],
         native: (id) => [
@@ -184,7 +184,7 @@ class PreparedContainers implements PreparedGuests {
   private storageOn(node: string, {storages}: ClusterResources): Result<string, Failure> {
     const creation = creationOn(node, this.request.layers)
     if (creation.storage !== undefined) return ok(creation.storage)
-    return leavesStorageOpen({creation, setup: this.request.setup})
+    return needsDefaultStorage({creation, setup: this.request.setup})
       ? defaultStorage(node, 'lxc', storages, '--storage')
       : ok('')
   }

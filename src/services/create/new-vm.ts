@@ -19,7 +19,7 @@ import {failAsync, type Failure} from '../../domain/failure.js'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
-import {promisedOn} from '../../domain/placement/planned-guest.js'
+import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {defaultStorage} from '../../domain/storage/choose.js'
 import {formatSize} from '../../domain/text/size.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -28,10 +28,10 @@ import {compareReleases, ReleaseGate} from '../access/release.js'
 import {importStorage, ImageService, type ImageFile, type ImageUrl} from './image.js'
 import {checkRootOnly, nativeOptions, setLine} from './native.js'
 import {
-  bound,
+  withClassReason,
   requirementsOf,
   memoryFor,
-  startWords,
+  describeStartSteps,
   vmidsFor,
   type NamedGuest,
   type VmCreateRequest,
@@ -156,7 +156,7 @@ class PreparedNewVms implements PreparedGuests {
         bridges: newVmBridges({creation: creationOn(node, layers), hardware}),
         devices,
         snippets,
-        storages: [...this.volumesOn(node, resources), ...promisedOn(node, resources)],
+        storages: [...this.volumesOn(node, resources), ...reservedSpaceOn(node, resources)],
         overcommit: this.request.overcommit === true,
       }),
       new Map(this.volumes.refused),
@@ -203,7 +203,7 @@ class PreparedNewVms implements PreparedGuests {
       )
       .map((parameters): PlacedGuest => {
         const finish = this.finishOf(parameters, creation)
-        const placed = {...place, placement: bound(this.request, place.placement)}
+        const placed = {...place, placement: withClassReason(this.request, place.placement)}
         const url = source.kind === 'image' && source.image.kind === 'url' ? source.image : undefined
         const isNew = url !== undefined && file?.present === false
         return {
@@ -216,7 +216,7 @@ class PreparedNewVms implements PreparedGuests {
           making: `create the VM ${describeSource(source)}`,
           after: [
             ...(finish.diskBytes === undefined ? [] : [`grow the boot disk to ${formatSize(finish.diskBytes)}`]),
-            ...startWords(this.request),
+            ...describeStartSteps(this.request),
           ],
           parameters: withoutIdentity(parameters, hardware),
           warnings: file?.warning === undefined ? [] : [file.warning],

@@ -36,7 +36,7 @@ export interface GuestCreation<R extends GuestCreateRequest> {
   /** All storages that the request names. */
   storages(request: R): readonly string[]
   /** True if the request does not name a storage for each disk. */
-  leavesStorageOpen(request: R, resources: ClusterResources): boolean
+  needsDefaultStorage(request: R, resources: ClusterResources): boolean
   /** The hardware and options that an existing guest is compared with. */
   settings(request: R): Omit<RequestedSettings, 'creation'>
   makerOf(request: R, resources: ClusterResources): GuestMaker<R>
@@ -188,7 +188,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
       if (unknown !== undefined) return err(unknown)
     }
 
-    if (requested.length > 0 || !this.creation.leavesStorageOpen(request, resources)) return ok(undefined)
+    if (requested.length > 0 || !this.creation.needsDefaultStorage(request, resources)) return ok(undefined)
     const nodes = resources.nodes.filter(({node}) => named === undefined || node === named)
     // A missing default storage is only a problem if it affects all possible nodes.
     const unknown = nodes.map(({node}) => {

@@ -85,12 +85,12 @@ export function memoryFor({layers}: GuestCreateRequest, fallback: number | undef
 }
 
 /** If a machine class sets the node, the report names the class as the reason. */
-export function bound({boundBy}: GuestCreateRequest, report: PlacementReport): PlacementReport {
+export function withClassReason({boundBy}: GuestCreateRequest, report: PlacementReport): PlacementReport {
   return boundBy === undefined ? report : {...report, reason: `the machine class "${boundBy}" is bound to it`}
 }
 
 /** Describes the steps after the creation. */
-export function startWords({start, waitFor}: GuestCreateRequest): string[] {
+export function describeStartSteps({start, waitFor}: GuestCreateRequest): string[] {
   return [...(start ? ['start'] : []), ...waitFor.map(({text}) => `wait for ${text}`)]
 }
 

@@ -5,7 +5,7 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {Unfinished} from '../../domain/guest-config/origin.js'
 import type {Guest} from '../../domain/guest.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
-import type {RoomNeed} from '../../domain/placement/new-guest.js'
+import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {GuestSource, PlacementReport} from './report.js'
 import type {NamedGuest} from './request.js'
@@ -30,7 +30,7 @@ export interface PlacedGuest extends NamedGuest {
   readonly source: GuestSource
   readonly memoryBytes: number
   /** Space that its new volumes need. */
-  readonly storages: readonly RoomNeed[]
+  readonly storages: readonly VolumeSpaceNeed[]
   /** Steps for the preview: before the creation, the creation itself, and those after it. */
   readonly before: readonly string[]
   readonly making: string

@@ -5,7 +5,7 @@ import {vmSettings, type RequestedSettings} from '../../domain/create/difference
 import {fail, type Failure} from '../../domain/failure.js'
 import {needsStorage} from '../../domain/create/new-vm.js'
 import {checkHardware} from '../../domain/create/vm-hardware.js'
-import {judgeByStatus} from '../../domain/guest/wait-condition.js'
+import {checkConditionByStatus} from '../../domain/guest/wait-condition.js'
 import type {GuestCreation} from './prepare.js'
 import type {GuestMaker} from './sources.js'
 import {ReleaseGate} from '../access/release.js'
@@ -53,7 +53,7 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
     ]
   }
 
-  leavesStorageOpen({cloudInit, hardware, layers, source}: VmCreateRequest): boolean {
+  needsDefaultStorage({cloudInit, hardware, layers, source}: VmCreateRequest): boolean {
     if (source.kind === 'template') return !source.linked
     const values = cloudInitValues(cloudInit).unwrapOr({})
     const creation = creationOn(undefined, layers)
@@ -71,7 +71,7 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
         haManaged: false,
         ...(agentEnabled !== undefined && {agentEnabled}),
       }
-      const hopeless = waitFor.find((condition) => judgeByStatus(condition, now)?.state === 'impossible')
+      const hopeless = waitFor.find((condition) => checkConditionByStatus(condition, now)?.state === 'impossible')
       if (hopeless === undefined) return ok(undefined)
       const message = `--wait-for ${hopeless.text} needs the guest agent`
       return fail('usage', message, {

@@ -13,7 +13,7 @@ import {
   type GuestDisk,
 } from '../../domain/device/disks.js'
 import {topicOf, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
-import {readRequestedDisk, type RequestedDisk} from '../../domain/device/wanted-disk.js'
+import {readRequestedDisk, type RequestedDisk} from '../../domain/device/requested-disk.js'
 import type {StorageState, Volume} from '../../repositories/storage/node-storages.js'
 import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 import {ReleaseGate} from '../access/release.js'

@@ -8,11 +8,11 @@ import {topicOf, guestOnNode, guestLabel, type Guest, type GuestType, type Guest
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {ConfigRepository, type SettingValues} from '../../repositories/guest/config.js'
-import {isGuestNotThere} from '../../repositories/failure.js'
+import {isGuestNotOnNode} from '../../repositories/failure.js'
 import {GuestService} from '../lookup/guests.js'
-import {repeatedIfLocked, startTask} from '../operation/repeat.js'
+import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 
@@ -111,7 +111,7 @@ export class DeviceChanges extends Service {
 
   /** Reads the configuration of a guest, and follows the guest if it was migrated. */
   read(guest: Guest): ResultAsync<DeviceTarget, Failure> {
-    return following(this.cluster, guest, (now) =>
+    return followingMigration(this.cluster, guest, (now) =>
       this.devices.settings(now).map((settings) => ({guest: now, settings})),
     )
   }
@@ -128,8 +128,8 @@ export class DeviceChanges extends Service {
         warnings,
         commands: commands.map((command) => ({node: guest.node, command})),
         apply: (options) =>
-          repeatedIfLocked(() => this.apply(target, planned, options)).orElse((failed) =>
-            mayFollow && isGuestNotThere(failed) && failed.details?.['done'] !== true
+          retryIfLocked(() => this.apply(target, planned, options)).orElse((failed) =>
+            mayFollow && isGuestNotOnNode(failed) && failed.details?.['done'] !== true
               ? this.open(guest.type, `vmid=${guest.vmid}`)
                   .andThen((now) => (now.guest.node === guest.node ? errAsync(failed) : this.planFor(now, make, false)))
                   .andThen((again) => again.apply(options))

@@ -1,5 +1,5 @@
 import {okAsync, ResultAsync} from 'neverthrow'
-import {usualFormat} from '../../domain/device/disk-format.js'
+import {defaultDiskFormat} from '../../domain/device/disk-format.js'
 import {checkKind, newSize, NOT_MOVED, NOT_RESIZED, parseNewSize} from '../../domain/device/disk-rules.js'
 import {
   diskAt,
@@ -133,7 +133,8 @@ export class DiskService extends Service {
               }),
             )
             .map((state) => {
-              const requested = format ?? (type === 'qemu' && disk.kind !== 'tpm' ? usualFormat(state.type) : undefined)
+              const requested =
+                format ?? (type === 'qemu' && disk.kind !== 'tpm' ? defaultDiskFormat(state.type) : undefined)
               const options = {storage, deleteSource, ...defined({format: requested, digest: settings.digest})}
               return {
                 ...planned,

@@ -4,7 +4,7 @@ import {
   bootDisk,
   diskAt,
   diskWithVolume,
-  placeForReassigned,
+  slotForReassignedDisk,
   requireDisk,
   type GuestDisk,
 } from '../../domain/device/disks.js'
@@ -100,7 +100,7 @@ export class DiskReleaseService extends Service {
         .asyncAndThen((disk) =>
           this.changes.open(type, other).andThen((receiver) =>
             checkPair(target, receiver, what)
-              .andThen(() => placeForReassigned(receiver.guest, receiver.settings, disk, slot))
+              .andThen(() => slotForReassignedDisk(receiver.guest, receiver.settings, disk, slot))
               .asyncAndThen((place) =>
                 (disk.unused ? okAsync<void, Failure>(undefined) : this.guards.stopped(guest, what))
                   .andThen(() => this.guards.notInSnapshots(guest, disk, what))

@@ -67,7 +67,7 @@ export const CHECKS = {
     }),
 
   connection: (facts) =>
-    ResultAsync.combine([facts.resources(), facts.reached(), facts.onNode()] as const).map(
+    ResultAsync.combine([facts.resources(), facts.nodeReachability(), facts.onNode()] as const).map(
       ([{guests, nodes}, answers, onNode]) => {
         const silent = answers.flatMap((answer) => (answer.ok ? [] : [[answer.target, answer.error.message] as const]))
         return nodeFindings(nodes, guests, new Map(silent), onNode)
@@ -108,7 +108,7 @@ export const CHECKS = {
   backups: (facts) =>
     ResultAsync.combine([
       facts.resources(),
-      facts.answering(),
+      facts.respondingNodes(),
       withContents(facts),
       facts.within(facts.pve.repository(JobRepository).list(), SEVERAL_REQUESTS),
     ] as const).andThen(([{guests}, nodes, storages, jobs]) => {
@@ -163,7 +163,7 @@ export const CHECKS = {
         const all = nodes.flatMap((result) => (result.ok ? result.value : []))
         const nameOfDisk = ({device, node}: PhysicalDisk) => `${device} on ${node}`
         return facts
-          .ofEach(all, ({device, node}) => disks.condition(node, device), nameOfDisk)
+          .ofEach(all, ({device, node}) => disks.smartData(node, device), nameOfDisk)
           .map((conditions) => [
             ...evaluateResults('smart', nodes, () => []),
             ...conditions.flatMap((disk) => (disk.ok ? [] : [notChecked('smart', disk.error, disk.target)])),
@@ -277,7 +277,7 @@ const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'locks
 export async function blindSpots(facts: Facts, check: CheckName, selected: readonly CheckName[]): Promise<Diagnosis[]> {
   const found: Diagnosis[] = []
   if (!selected.includes('connection') && !WITHOUT_NODES.has(check)) {
-    const silent = await ResultAsync.combine([facts.resources(), facts.answering()] as const).map(
+    const silent = await ResultAsync.combine([facts.resources(), facts.respondingNodes()] as const).map(
       ([{nodes}, answering]) => nodes.map(({node}) => node).filter((node) => !answering.has(node)),
     )
     if (silent.isErr()) found.push(notChecked(check, silent.error))

@@ -59,7 +59,7 @@ export class Facts {
   }
 
   /** The nodes that are online, with an error for those that do not respond. */
-  reached(): ResultAsync<readonly TargetResult<unknown>[], Failure> {
+  nodeReachability(): ResultAsync<readonly TargetResult<unknown>[], Failure> {
     return this.once('reached', () =>
       this.resources().andThen((resources) =>
         this.ofEach(
@@ -73,8 +73,10 @@ export class Facts {
   }
 
   /** Nodes that respond, so that further requests make sense. */
-  answering(): ResultAsync<ReadonlySet<string>, Failure> {
-    return this.reached().map((nodes) => new Set(nodes.flatMap(({ok: answers, target}) => (answers ? [target] : []))))
+  respondingNodes(): ResultAsync<ReadonlySet<string>, Failure> {
+    return this.nodeReachability().map(
+      (nodes) => new Set(nodes.flatMap(({ok: answers, target}) => (answers ? [target] : []))),
+    )
   }
 
   /** Details of all nodes that respond. */
@@ -89,7 +91,7 @@ export class Facts {
   storages(): ResultAsync<readonly StorageOnNode[], Failure> {
     const storages = this.pve.repository(NodeStorageRepository)
     return this.once('storages', () =>
-      ResultAsync.combine([this.resources(), this.answering()] as const).andThen(([resources, answering]) => {
+      ResultAsync.combine([this.resources(), this.respondingNodes()] as const).andThen(([resources, answering]) => {
         const here = resources.storages.filter(({node}) => answering.has(node))
         const isFirst = (nodeStorage: NodeStorage) =>
           here.find((other) => other.available && other.storage === nodeStorage.storage) === nodeStorage
@@ -143,7 +145,7 @@ export class Facts {
 
   /** Guests on nodes that respond. */
   guests(): ResultAsync<Guest[], Failure> {
-    return ResultAsync.combine([this.resources(), this.answering()] as const).map(([{guests}, answering]) =>
+    return ResultAsync.combine([this.resources(), this.respondingNodes()] as const).map(([{guests}, answering]) =>
       guests.filter(({node}) => answering.has(node)).sort(byVmid),
     )
   }
@@ -156,7 +158,7 @@ export class Facts {
     ask: (node: string) => ResultAsync<T, Failure>,
     patience = 1,
   ): ResultAsync<readonly TargetResult<T>[], Failure> {
-    return this.answering().andThen((nodes) => this.ofEach([...nodes], ask, String, patience))
+    return this.respondingNodes().andThen((nodes) => this.ofEach([...nodes], ask, String, patience))
   }
 
   /**

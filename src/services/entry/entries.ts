@@ -107,7 +107,7 @@ export class EntryService extends Service {
     if (found.isErr()) return err(found.error)
     const {entry, row} = found.value
     const requestOf = (all: Parameters) => this.entries.requestFor(kind, place, 'put', entry.id ?? '', all, row)
-    const changes = {...parameters, ...(await this.entries.emptied(requestOf({}), unset, release.value))}
+    const changes = {...parameters, ...(await this.entries.unsetParameters(requestOf({}), unset, release.value))}
     if (Object.keys({...changes, ...secrets}).length === 0)
       return fail('usage', 'nothing to change', {hint: `See: homelab proxmox ${kind.topic} set --help`})
     const all = {...repeatedFrom(kind, entry), ...changes}
@@ -159,7 +159,7 @@ export class EntryService extends Service {
       preview: {...change, ...(parameters !== undefined && {parameters})},
       destructive: method === 'delete',
       apply: () =>
-        this.entries.carryOut(`${change.action} the ${kind.noun} ${named}`.trim(), request).map((data) => ({
+        this.entries.sendRequest(`${change.action} the ${kind.noun} ${named}`.trim(), request).map((data) => ({
           ...change,
           ...(reveals !== undefined &&
             method === 'post' && {secret: String((data as Record<string, unknown> | null)?.[reveals] ?? '')}),

@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {applianceName} from '../../domain/file/appliance.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {requireOci, unknownPlace} from './place.js'
+import {requireOci, checkNodeAndStorage} from './place.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {OciReference} from '../../domain/file/oci-reference.js'
@@ -53,7 +53,7 @@ export class TemplateCatalogueService extends Service {
 }
 
 function nodeToAsk(resources: ClusterResources, node: string | undefined): Result<string, Failure> {
-  const unknown = unknownPlace(resources, {node})
+  const unknown = checkNodeAndStorage(resources, {node})
   if (unknown !== undefined) return err(unknown)
   const online = resources.nodes.filter(({status}) => status === 'online').map((nodeEntry) => nodeEntry.node)
   const requested = node ?? online.sort(naturalOrder)[0]

@@ -7,15 +7,15 @@ import type {TaskReport} from '../../domain/task/task.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {startTask} from '../operation/repeat.js'
-import {goesOn} from '../operation/wait-options.js'
+import {isTaskStillRunning} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {lackOfRoom} from '../storage/check.js'
+import {insufficientSpace} from '../storage/check.js'
 import {TaskService} from '../task/tasks.js'
 import {fileFrom} from './files.js'
 import type {FilePlace} from './place.js'
 
 /** A file that is being copied to a storage. */
-export interface Arrival {
+export interface FileTransfer {
   readonly content: FileContent
   readonly place: FilePlace
   /** Name of the stored file. */
@@ -27,7 +27,7 @@ export interface Arrival {
 }
 
 /** A file that a node downloads itself. */
-export interface Download extends Arrival {
+export interface Download extends FileTransfer {
   readonly task: {
     /** The task; its ID is the name of the file. */
     readonly type: 'download' | 'ociregistrypull'
@@ -36,20 +36,20 @@ export interface Download extends Arrival {
 }
 
 /** A file on its storage. If the command did not wait, there is only `upid`. */
-export interface ArrivedFile extends VolumeFile {
+export interface TransferredFile extends VolumeFile {
   readonly changed: boolean
   readonly task?: TaskReport
   readonly upid?: string
 }
 
 /** Copies files to storages and checks that they are there afterwards. */
-export class FileArrivals extends Service {
+export class FileTransfers extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly tasks = this.pve.service(TaskService)
-  readonly #downloads = new Map<string, Promise<Result<ArrivedFile, Failure>>>()
+  readonly #downloads = new Map<string, Promise<Result<TransferredFile, Failure>>>()
 
   /** The file with that name on the storage. */
-  there({content, name, place}: Arrival): ResultAsync<Volume | undefined, Failure> {
+  findExisting({content, name, place}: FileTransfer): ResultAsync<Volume | undefined, Failure> {
     const volume = volumeId(content, place, name)
     return this.storages
       .volumes(place.node, place.storage, {content})
@@ -57,10 +57,10 @@ export class FileArrivals extends Service {
   }
 
   /** State of the storage; `no-capacity` if the file does not fit. */
-  room({node, storage}: FilePlace, neededBytes: number): ResultAsync<StorageState | undefined, Failure> {
+  checkFreeSpace({node, storage}: FilePlace, neededBytes: number): ResultAsync<StorageState | undefined, Failure> {
     return this.storages.list(node, {storage}).andThen((listed) => {
       const state = listed.find((storageState) => storageState.storage === storage)
-      const full = state && lackOfRoom(state, node, neededBytes)
+      const full = state && insufficientSpace(state, node, neededBytes)
       return full ? err({...full, hint: 'Free up space, or choose another storage with --storage'}) : ok(state)
     })
   }
@@ -68,7 +68,7 @@ export class FileArrivals extends Service {
   /**
    * Makes a node download a file, and waits for it. Guests of one command that need the same file share the download.
    */
-  download(download: Download, options: ApplyOptions): ResultAsync<ArrivedFile, Failure> {
+  download(download: Download, options: ApplyOptions): ResultAsync<TransferredFile, Failure> {
     const {content, name, place} = download
     const key = `${place.shared ? '' : place.node} ${volumeId(content, place, name)}`
     const running = this.#downloads.get(key) ?? this.runDownload(download, options)
@@ -77,14 +77,14 @@ export class FileArrivals extends Service {
   }
 
   /** Waits for the task, and checks that the file is there with the right size. */
-  async finish(arrival: Arrival, upid: string, options: ApplyOptions): Promise<Result<ArrivedFile, Failure>> {
+  async finish(arrival: FileTransfer, upid: string, options: ApplyOptions): Promise<Result<TransferredFile, Failure>> {
     const {content, name, place} = arrival
     const volume = volumeId(content, place, name)
     const label = fileLabel({...place, volume})
     if (options.detach === true) return ok({...fileFrom({volume, content}, place), changed: true, upid})
     const task = await this.tasks.waitOk(upid, `transfer of ${label}`, options)
     if (task.isErr()) return err(await this.withRemains(arrival, task.error))
-    const now = await this.there(arrival)
+    const now = await this.findExisting(arrival)
     if (now.isErr()) return err({...now.error, upid})
     if (now.value === undefined)
       return fail('task-failed', `the task ended with OK, but ${label} does not exist`, {upid})
@@ -95,22 +95,22 @@ export class FileArrivals extends Service {
     }))
   }
 
-  private async runDownload(download: Download, options: ApplyOptions): Promise<Result<ArrivedFile, Failure>> {
+  private async runDownload(download: Download, options: ApplyOptions): Promise<Result<TransferredFile, Failure>> {
     const {name, place, task} = download
     const isOurs = (_log: readonly string[], {id}: {readonly id?: string}) => id === name || decoded(id) === name
     const sent = await startTask(this.pve, {node: place.node, type: task.type, isOurs}, task.start, options)
     const arrived = sent.isErr() ? err(sent.error) : await this.finish(download, sent.value, options)
-    if (arrived.isOk() || goesOn(arrived.error)) return arrived
+    if (arrived.isOk() || isTaskStillRunning(arrived.error)) return arrived
     // A node only stores complete downloads, so an existing file means that another client downloaded it first.
-    const now = (await this.there(download)).unwrapOr(undefined)
+    const now = (await this.findExisting(download)).unwrapOr(undefined)
     return now === undefined || checkSize(download, now).isErr()
       ? arrived
       : ok({...fileFrom(now, place), changed: false})
   }
 
   /** Adds a cleanup hint to the failure if the upload left a partial file. */
-  private async withRemains(arrival: Arrival, failed: Failure): Promise<Failure> {
-    const now = goesOn(failed) ? undefined : (await this.there(arrival)).unwrapOr(undefined)
+  private async withRemains(arrival: FileTransfer, failed: Failure): Promise<Failure> {
+    const now = isTaskStillRunning(failed) ? undefined : (await this.findExisting(arrival)).unwrapOr(undefined)
     const {before} = arrival
     if (now === undefined || (before?.sizeBytes === now.sizeBytes && before?.createdAt === now.createdAt)) return failed
     const remains = `${now.volume} is incomplete. To delete it: ${deleteCommand(arrival)}`
@@ -123,7 +123,7 @@ export class FileArrivals extends Service {
 }
 
 /** Fails if the stored file has an unexpected size, even if its task succeeded. */
-function checkSize(arrival: Arrival, there: Volume, upid?: string): Result<Volume, Failure> {
+function checkSize(arrival: FileTransfer, there: Volume, upid?: string): Result<Volume, Failure> {
   const {place, sizeBytes} = arrival
   if (sizeBytes === undefined || there.sizeBytes === undefined || there.sizeBytes === sizeBytes) return ok(there)
   const label = fileLabel({...place, volume: there.volume})
@@ -134,7 +134,7 @@ function checkSize(arrival: Arrival, there: Volume, upid?: string): Result<Volum
   })
 }
 
-export function deleteCommand({content, name, place}: Arrival): string {
+export function deleteCommand({content, name, place}: FileTransfer): string {
   return `homelab proxmox ${FILE_KINDS[content].topic} delete ${shellWord(name)} --storage ${shellWord(place.storage)}`
 }
 

@@ -1,7 +1,7 @@
 import {err, ok, okAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {appliancesCalled} from '../../domain/file/appliance.js'
+import {findAppliances} from '../../domain/file/appliance.js'
 import {downloadedName, nameInUrl, readDownloadUrl, type Compression} from '../../domain/file/download-url.js'
 import {FILE_KINDS, fileLabel, storedName, type FileContent} from '../../domain/file/file.js'
 import {ociFileName, requireTag, type OciReference} from '../../domain/file/oci-reference.js'
@@ -11,9 +11,16 @@ import {DownloadRepository, type UrlFacts} from '../../repositories/storage/file
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
-import {deleteCommand, FileArrivals, volumeId, type ArrivedFile, type Download} from './arrival.js'
+import {deleteCommand, FileTransfers, volumeId, type TransferredFile, type Download} from './arrival.js'
 import {fileFrom} from './files.js'
-import {choosePlace, namedStorage, requireContent, requireOci, type FilePlace, type PlacementRequest} from './place.js'
+import {
+  chooseFileStorage,
+  namedStorage,
+  requireContent,
+  requireOci,
+  type FilePlace,
+  type PlacementRequest,
+} from './place.js'
 
 import type {Checksum} from '../../domain/file/image.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
@@ -41,7 +48,7 @@ export interface DownloadPreview {
   readonly changes: boolean
 }
 
-export interface DownloadedFile extends ArrivedFile {
+export interface DownloadedFile extends TransferredFile {
   readonly from: string
   /** `verified` means that the server checked the checksum. */
   readonly checksum?: Checksum & {readonly verified: true}
@@ -58,7 +65,7 @@ interface PlannedDownload extends Download {
 export class FileDownloadService extends Service {
   private readonly downloads = this.pve.repository(DownloadRepository)
   private readonly templates = this.pve.repository(TemplateRepository)
-  private readonly arrivals = this.pve.service(FileArrivals)
+  private readonly arrivals = this.pve.service(FileTransfers)
   private readonly releases = this.pve.service(ReleaseGate)
 
   /** Plans a download from the web; the node asks the web server for the name and size of the file. */
@@ -110,7 +117,7 @@ export class FileDownloadService extends Service {
     const place = await this.place('vztmpl', request)
     if (place.isErr()) return err(place.error)
     const {node, storage} = place.value
-    const found = (await this.templates.offered(node)).andThen((offered) => appliancesCalled(offered, word))
+    const found = (await this.templates.offered(node)).andThen((offered) => findAppliances(offered, word))
     if (found.isErr()) return err(found.error.kind === 'not-found' ? notOffered(word, found.error) : found.error)
     const name = found.value[0]?.file ?? word
     const start = () => this.templates.download(node, storage, name)
@@ -136,11 +143,11 @@ export class FileDownloadService extends Service {
 
   private async plan(download: PlannedDownload): Promise<Result<DownloadPlan, Failure>> {
     const {checksum, content, from, name, place, sizeBytes} = download
-    const existing = await this.arrivals.there(download)
+    const existing = await this.arrivals.findExisting(download)
     if (existing.isErr()) return err(existing.error)
     const present = existing.value
     if (present !== undefined && !isSame(download, present)) return err(alreadyThere(download, present))
-    const space = present === undefined ? await this.arrivals.room(place, sizeBytes ?? 0) : ok(undefined)
+    const space = present === undefined ? await this.arrivals.checkFreeSpace(place, sizeBytes ?? 0) : ok(undefined)
     if (space.isErr()) return err(space.error)
     const changes = present === undefined
     return ok(
@@ -157,7 +164,7 @@ export class FileDownloadService extends Service {
         apply: (options) =>
           (present === undefined
             ? this.arrivals.download(download, options)
-            : okAsync<ArrivedFile, Failure>({...fileFrom(present, place), changed: false})
+            : okAsync<TransferredFile, Failure>({...fileFrom(present, place), changed: false})
           ).map((file) => ({
             ...file,
             from,
@@ -169,7 +176,7 @@ export class FileDownloadService extends Service {
 
   private async place(content: FileContent, request: PlacementRequest): Promise<Result<FilePlace, Failure>> {
     return (await this.cluster.resources(undefined, namedStorage(request))).andThen((resources) =>
-      choosePlace(content, resources, request),
+      chooseFileStorage(content, resources, request),
     )
   }
 

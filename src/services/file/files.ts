@@ -10,7 +10,7 @@ import {defined} from '../../domain/defined.js'
 import {
   FILE_KINDS,
   fileLabel,
-  filesCalled,
+  findFilesByName,
   readFileVolume,
   type FileContent,
   type VolumeFile,
@@ -22,16 +22,16 @@ import {fanOut} from '../operation/fan-out.js'
 import {
   namedStorage,
   nodesOf,
-  placesOf,
-  unknownPlace,
-  unseenPlaces,
+  storagesForContent,
+  checkNodeAndStorage,
+  unlistableStorages,
   type PlacementRequest,
-  type UnseenPlace,
+  type UnavailableStorage,
 } from './place.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {repeatedIfLost} from '../operation/repeat.js'
+import {retryIfLost} from '../operation/repeat.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 
@@ -55,7 +55,7 @@ export interface FileList {
   /** Storages that could not be read. */
   readonly unread: readonly Failure[]
   /** Storages that are not available. */
-  readonly unseen: readonly UnseenPlace[]
+  readonly unseen: readonly UnavailableStorage[]
 }
 
 export interface ShownFile extends VolumeFile {
@@ -102,10 +102,10 @@ export class VolumeFileService extends Service {
     const listed = await this.list(content, {...request, storage: request.storage ?? named?.storage})
     if (listed.isErr()) return err(listed.error)
     const {files, unread} = listed.value
-    const [only, another] = filesCalled(files, desired)
+    const [only, another] = findFilesByName(files, desired)
     if (only !== undefined && another === undefined) return ok(only)
     if (only === undefined) return err(unread[0] ?? notFound(content, desired, files))
-    const found = filesCalled(files, desired)
+    const found = findFilesByName(files, desired)
     return fail(
       'ambiguous-name',
       `"${desired}" exists on ${found.length} storages: ${found.map((file) => fileLabel(file)).join(', ')}`,
@@ -142,7 +142,8 @@ export class VolumeFileService extends Service {
     const looked = await fanOut(
       near,
       (guest) => guestLabel(guest),
-      (guest) => limit.run(guest.node, async () => following(cluster, guest, (there) => devices.settings(there))),
+      (guest) =>
+        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => devices.settings(there))),
       {parallel: PARALLEL},
     )
     const users: FileUser[] = []
@@ -188,7 +189,7 @@ export class VolumeFileService extends Service {
       this.storages
         .volumes(node, storage, {content})
         .map((volumes) => !volumes.some((entry) => entry.volume === volume))
-    const sent = await repeatedIfLost(() => this.files.delete(node, storage, volume))
+    const sent = await retryIfLost(() => this.files.delete(node, storage, volume))
     if (sent.isErr()) {
       const gone = sent.error.kind === 'outcome-unknown' && (await isGone()).unwrapOr(false)
       return gone ? ok(deleted) : err(sent.error)
@@ -215,9 +216,9 @@ export class VolumeFileService extends Service {
     resources: ClusterResources,
     request: PlacementRequest,
   ): Promise<Result<FileList, Failure>> {
-    const unknown = unknownPlace(resources, request)
+    const unknown = checkNodeAndStorage(resources, request)
     if (unknown !== undefined) return err(unknown)
-    const suitable = placesOf(content, resources, request)
+    const suitable = storagesForContent(content, resources, request)
     const requested = suitable.filter(
       (nodeStorage) =>
         !nodeStorage.shared ||
@@ -239,7 +240,7 @@ export class VolumeFileService extends Service {
       const {shared, storage} = place
       return result.value.map((volume) => fileFrom(volume, {shared, storage, nodes: nodesOf(place, resources)}))
     })
-    return ok({files, unread, unseen: unseenPlaces(content, resources, request)})
+    return ok({files, unread, unseen: unlistableStorages(content, resources, request)})
   }
 }
 

@@ -24,15 +24,15 @@ export type FilePlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'> & {read
  * and `usage` if the user must choose between several.
  * @param near the preferred nodes of a shared storage, the best first
  */
-export function choosePlace(
+export function chooseFileStorage(
   content: FileContent,
   resources: ClusterResources,
   request: PlacementRequest,
   near: readonly string[] = [],
 ): Result<FilePlace, Failure> {
-  const unknown = unknownPlace(resources, request)
+  const unknown = checkNodeAndStorage(resources, request)
   if (unknown !== undefined) return err(unknown)
-  const desired = placesOf(content, resources, {node: request.node})
+  const desired = storagesForContent(content, resources, {node: request.node})
   const suitable = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
   const places = suitable.filter(
     (nodeStorage, index) => !nodeStorage.shared || suitable.findIndex((each) => isSame(each, nodeStorage)) === index,
@@ -51,7 +51,7 @@ export function namedStorage({storage}: PlacementRequest): 'all' | readonly stri
 }
 
 /** The available storages for a content type, with one entry per node. */
-export function placesOf(
+export function storagesForContent(
   content: FileContent,
   resources: ClusterResources,
   {node, storage}: PlacementRequest,
@@ -68,20 +68,20 @@ export function placesOf(
 }
 
 /** A storage that cannot be listed on a node. */
-export interface UnseenPlace {
+export interface UnavailableStorage {
   readonly storage: string
   readonly node: string
   readonly why: 'node-offline' | 'not-available'
 }
 
-/** The storages for a content type that no node can list, and that `placesOf` therefore omits. */
-export function unseenPlaces(
+/** The storages for a content type that no node can list, and that `storagesForContent` therefore omits. */
+export function unlistableStorages(
   content: FileContent,
   resources: ClusterResources,
   request: PlacementRequest,
-): UnseenPlace[] {
+): UnavailableStorage[] {
   const online = onlineNodes(resources)
-  const seen = placesOf(content, resources, request)
+  const seen = storagesForContent(content, resources, request)
   return resources.storages
     .filter(
       (nodeStorage) =>
@@ -103,7 +103,10 @@ export function nodesOf(place: NodeStorage, resources: ClusterResources): string
 }
 
 /** Why a named node or storage cannot be used. */
-export function unknownPlace(resources: ClusterResources, {node, storage}: PlacementRequest): Failure | undefined {
+export function checkNodeAndStorage(
+  resources: ClusterResources,
+  {node, storage}: PlacementRequest,
+): Failure | undefined {
   if (node !== undefined && !resources.nodes.some((nodeEntry) => nodeEntry.node === node))
     return nodeNotFound(node, resources.nodes)
   if (node !== undefined && !onlineNodes(resources).has(node)) {

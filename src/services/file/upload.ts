@@ -11,10 +11,10 @@ import {ReleaseGate} from '../access/release.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {findLostTask} from '../operation/repeat.js'
 import {Service} from '../service.js'
-import {FileArrivals, volumeId, type ArrivedFile, type Arrival} from './arrival.js'
+import {FileTransfers, volumeId, type TransferredFile, type FileTransfer} from './arrival.js'
 import {fileFrom} from './files.js'
 import {digestOf, hashedSource, unreadable} from './hashed-source.js'
-import {choosePlace, namedStorage, requireContent, type PlacementRequest} from './place.js'
+import {chooseFileStorage, namedStorage, requireContent, type PlacementRequest} from './place.js'
 
 import type {Checksum} from '../../domain/file/image.js'
 import type {TaskSummary} from '../../domain/task/task.js'
@@ -47,13 +47,13 @@ export interface UploadPreview {
   readonly replaces: boolean
 }
 
-export interface UploadedFile extends ArrivedFile {
+export interface UploadedFile extends TransferredFile {
   readonly replaced: boolean
   /** `verified` means that the server checked the checksum. */
   readonly checksum?: Checksum & {readonly verified: boolean}
 }
 
-interface Upload extends Arrival {
+interface Upload extends FileTransfer {
   readonly sizeBytes: number
   readonly checksum?: Checksum | undefined
   readonly receiver?: string | undefined
@@ -71,7 +71,7 @@ export class FileUploadService extends Service {
   private readonly nodes = this.pve.repository(NodeRepository)
   private readonly access = this.pve.repository(AccessRepository)
   private readonly files = this.pve.repository(VolumeFileRepository)
-  private readonly arrivals = this.pve.service(FileArrivals)
+  private readonly arrivals = this.pve.service(FileTransfers)
   private readonly releases = this.pve.service(ReleaseGate)
 
   /** Chooses the storage, and refuses what the server would refuse only after the upload, or not at all. */
@@ -85,16 +85,19 @@ export class FileUploadService extends Service {
     if (supported.isErr()) return err(supported.error)
     const resources = await this.cluster.resources(undefined, namedStorage(request))
     if (resources.isErr()) return err(resources.error)
-    const entrances = await this.files.entrances()
+    const entrances = await this.files.uploadEndpoints()
     if (entrances.isErr()) return err(entrances.error)
     const {answering, reachable} = entrances.value
     // Prefer nodes that are directly reachable. Any other node receives the file through a second node.
-    const place = choosePlace(content, resources.value, request, [...(answering ? [answering] : []), ...reachable])
+    const place = chooseFileStorage(content, resources.value, request, [
+      ...(answering ? [answering] : []),
+      ...reachable,
+    ])
     if (place.isErr()) return err(place.error)
     const {node, storage} = place.value
     const receiver = reachable.includes(node) ? node : answering
     const upload = {content, place: place.value, name: name.value, sizeBytes, checksum, receiver, source, verify}
-    const existing = await this.arrivals.there(upload)
+    const existing = await this.arrivals.findExisting(upload)
     if (existing.isErr()) return err(existing.error)
     const before = existing.value
     const refusal =
@@ -161,7 +164,7 @@ export class FileUploadService extends Service {
     failed: Failure,
     sinceMs: number,
     options: ApplyOptions,
-  ): Promise<Result<ArrivedFile | string, Failure>> {
+  ): Promise<Result<TransferredFile | string, Failure>> {
     if (failed.kind === 'interrupted' && failed.details?.['sent'] === false)
       return err({...failed, message: `${failed.message}. Nothing was stored`})
     if (failed.kind !== 'outcome-unknown') return err(failed)
@@ -174,7 +177,7 @@ export class FileUploadService extends Service {
     )
     const upid = found.find((taskId) => taskId !== undefined)
     if (upid !== undefined) return ok(upid)
-    const existing = (await this.arrivals.there(upload)).unwrapOr(undefined)
+    const existing = (await this.arrivals.findExisting(upload)).unwrapOr(undefined)
     if (existing?.sizeBytes === sizeBytes && existing.createdAt !== before?.createdAt)
       return ok({...fileFrom(existing, place), changed: true})
     return err({
@@ -213,7 +216,7 @@ export class FileUploadService extends Service {
 
   /** Checks the free space on the storage, and on the receiving node, which buffers the file first. */
   private async checkFreeSpace({before, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
-    const storage = await this.arrivals.room(place, sizeBytes - (before?.sizeBytes ?? 0))
+    const storage = await this.arrivals.checkFreeSpace(place, sizeBytes - (before?.sizeBytes ?? 0))
     if (storage.isErr()) return storage.error
     const root = receiver === undefined ? undefined : (await this.nodes.rootSpace(receiver)).unwrapOr(undefined)
     if (root?.freeBytes === undefined || receiver === undefined) return undefined
@@ -240,7 +243,7 @@ async function digestFor({name, source}: Upload): Promise<Result<Checksum, Failu
   }
 }
 
-function alreadyThere({content, name, place}: Arrival, {createdAt, sizeBytes}: Volume): Failure {
+function alreadyThere({content, name, place}: FileTransfer, {createdAt, sizeBytes}: Volume): Failure {
   const volume = volumeId(content, place, name)
   const size = sizeBytes === undefined ? '' : ` (${formatSize(sizeBytes)})`
   return failure('already-exists', `${fileLabel({...place, volume})} already exists${size}`, {

@@ -8,7 +8,7 @@ import type {Secret} from '../../domain/text/secret.js'
 import {ConfigRepository, type CloudInitPart} from '../../repositories/guest/config.js'
 import {
   ConfigService,
-  isWaiting,
+  hasPendingChange,
   pendingValues,
   type ConfigPlan,
   type ConfigReading,
@@ -16,7 +16,7 @@ import {
 } from './config.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {ReleaseGate} from '../access/release.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {type Plan, makePlan} from '../operation/plan.js'
 
@@ -44,7 +44,7 @@ export class CloudInitService extends Service {
           guest,
           ...(drive !== undefined && {drive}),
           values: Object.fromEntries(Object.entries(values).filter(([key]) => isCloudInitKey(key))),
-          pending: pendingValues('qemu', fields).filter(isWaiting),
+          pending: pendingValues('qemu', fields).filter(hasPendingChange),
         }
       }),
     )
@@ -83,7 +83,7 @@ export class CloudInitService extends Service {
             makePlan<object, GuestChange>({
               preview: {},
               apply: () =>
-                following(this.cluster, guest, (at) =>
+                followingMigration(this.cluster, guest, (at) =>
                   this.repository.regenerate(at).map(() => changeOf(at, at.status, true)),
                 ),
             }),
@@ -93,7 +93,7 @@ export class CloudInitService extends Service {
 
   /** A file of the cloud-init drive, even if the VM has none. */
   dump(vm: Guest, part: CloudInitPart): ResultAsync<string, Failure> {
-    return following(this.cluster, vm, (at) => this.repository.dump(at, part))
+    return followingMigration(this.cluster, vm, (at) => this.repository.dump(at, part))
   }
 }
 

@@ -33,9 +33,9 @@ import {ConfigRepository, type PendingField} from '../../repositories/guest/conf
 import type {ConfigView} from '../../repositories/guest/guests.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-import {repeatedIfLost} from '../operation/repeat.js'
-import {following} from '../lookup/follow-guest.js'
-import {Namesakes, spareName} from '../lookup/namesakes.js'
+import {retryIfLost} from '../operation/repeat.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
@@ -104,12 +104,12 @@ export interface ConfigChange extends GuestChange {
 /** Reads and changes configurations. If another user has modified the configuration since it was read, the change is refused, not repeated. */
 export class ConfigService extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
-  private readonly namesakes = this.pve.service(Namesakes)
+  private readonly namesakes = this.pve.service(NameConflicts)
   private readonly releases = this.pve.service(ReleaseGate)
   private readonly tasks = this.pve.service(TaskService)
 
   read(guest: Guest, view: ConfigView = {}): ResultAsync<ConfigReading, Failure> {
-    return following(this.cluster, guest, (at) =>
+    return followingMigration(this.cluster, guest, (at) =>
       this.guests.config(at, view).map((fields) => ({
         guest: at,
         values: readConfig(at.type, fields),
@@ -121,7 +121,7 @@ export class ConfigService extends Service {
 
   /** All keys, with their pending changes. */
   pending(guest: Guest): ResultAsync<PendingValue[], Failure> {
-    return following(this.cluster, guest, (at) => this.configs.pending(at)).map((fields) =>
+    return followingMigration(this.cluster, guest, (at) => this.configs.pending(at)).map((fields) =>
       pendingValues(guest.type, fields),
     )
   }
@@ -209,7 +209,7 @@ export class ConfigService extends Service {
   private async execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
     if (changes.length === 0) return ok({...changeOf(reading.guest, reading.guest.status, false), changes: []})
-    const sent = await repeatedIfLost(() => this.send(plan))
+    const sent = await retryIfLost(() => this.send(plan))
     if (sent.isErr()) {
       const {kind} = sent.error
       if (kind === 'digest-changed') return err(await this.concurrentChangeFailure(plan, sent.error))
@@ -239,7 +239,7 @@ export class ConfigService extends Service {
     if (owner === undefined) return ok(undefined)
     let now = name
     // The former name may be taken by now, too.
-    for (const other of [String(before ?? ''), spareName(name, vmid)].filter((fallback) => fallback !== '')) {
+    for (const other of [String(before ?? ''), fallbackName(name, vmid)].filter((fallback) => fallback !== '')) {
       const changed = await this.configs.change(guest, `rename ${guestLabel(guest)}`, {[key]: other}, {inTask: false})
       if (changed.isErr()) break
       now = other
@@ -258,7 +258,7 @@ export class ConfigService extends Service {
     const {description} = update
     const isMarked = description !== undefined && origin !== undefined
     const options = isMarked ? {...update, description: withOrigin(description, read.vmid, origin)} : update
-    return following(this.cluster, read, (guest) =>
+    return followingMigration(this.cluster, read, (guest) =>
       this.configs.change(guest, `configure ${guestLabel(guest)}`, options, {inTask}).map((upid) => ({guest, upid})),
     )
   }
@@ -272,7 +272,7 @@ export class ConfigService extends Service {
     const pending = await this.pending(guest)
     if (pending.isErr()) return ok(done)
     const now = new Map(pending.value.map((value) => [value.key, value]))
-    const waiting = changes.map(({key}) => key).filter((key) => isWaiting(now.get(key)))
+    const waiting = changes.map(({key}) => key).filter((key) => hasPendingChange(now.get(key)))
     const next = (key: string): ConfigValue | undefined => {
       const value = now.get(key)
       return value === undefined || value.deleted ? undefined : (value.pending ?? value.value)
@@ -352,7 +352,7 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
   for (const key of Object.keys(request.secrets ?? {})) changes.push(difference(key, values[key], MASK))
   const deletions = (request.delete ?? []).filter((key) => values[key] !== undefined)
   for (const key of deletions) changes.push(difference(key, values[key], undefined))
-  const reverted = pending.filter((value) => (request.revert ?? []).includes(value.key) && isWaiting(value))
+  const reverted = pending.filter((value) => (request.revert ?? []).includes(value.key) && hasPendingChange(value))
   for (const {key, value} of reverted) changes.push(difference(key, values[key], value))
   return {
     reading,
@@ -382,7 +382,7 @@ export function pendingValues(type: GuestType, fields: readonly PendingField[]):
   })
 }
 
-export function isWaiting(value: PendingValue | undefined): boolean {
+export function hasPendingChange(value: PendingValue | undefined): boolean {
   return value !== undefined && (value.deleted || value.pending !== undefined)
 }
 

@@ -1,13 +1,13 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {
-  builtUpon,
+  linkedCloneVmids,
   deletionWarnings,
-  doomedDisks,
+  volumesToDelete,
   ownerOf,
   refusalOf,
   type DeletionFacts,
   type DeletionChecks,
-  type DoomedDisk,
+  type DeletedVolume,
 } from '../../domain/device/deletion.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
@@ -17,7 +17,7 @@ import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {startTask} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {PowerService} from './power.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
@@ -30,7 +30,7 @@ export interface DeletionOptions extends DeletionChecks {
 
 /** What is deleted together with a guest. */
 export interface DeletionPreview {
-  readonly disks: readonly DoomedDisk[]
+  readonly disks: readonly DeletedVolume[]
   readonly backupJobs: readonly string[]
   readonly replicationJobs: readonly string[]
   readonly haState?: string
@@ -66,12 +66,12 @@ export class DeleteService extends Service {
   ): ResultAsync<Plan<DeletionPreview, GuestChange>, Failure> {
     const naming = (jobs: readonly GuestJob[] | undefined): string[] =>
       (jobs ?? []).flatMap(({id, vmids}) => (vmids.includes(listed.vmid) ? [id] : []))
-    return following(this.cluster, listed, (guest) =>
+    return followingMigration(this.cluster, listed, (guest) =>
       this.guests
         .config(guest)
         .andThen((config) => this.guests.status(guest).map((status) => ({guest, config, status}))),
     ).andThen(({config, guest, status}) => {
-      const disks = doomedDisks(guest, config)
+      const disks = volumesToDelete(guest, config)
       const jobs = {backupJobs: naming(backups), replicationJobs: naming(replications)}
       const found = async (): Promise<Result<Plan<DeletionPreview, GuestChange>, Failure>> => {
         const linkedClones = guest.template ? await this.linkedClones(guest, disks) : []
@@ -120,7 +120,7 @@ export class DeleteService extends Service {
   /** Fails if the VMID was reused by another guest while the command waited for confirmation. */
   private async otherGuest(guest: Guest): Promise<Failure | undefined> {
     const {name, type, vmid} = guest
-    const config = await following(this.cluster, guest, (there) => this.guests.config(there))
+    const config = await followingMigration(this.cluster, guest, (there) => this.guests.config(there))
     const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
     if (name === undefined || now === undefined || now === name) return undefined
     return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
@@ -130,14 +130,14 @@ export class DeleteService extends Service {
   }
 
   /** Linked clones of a template. Storages that cannot be listed are ignored, because the server checks as well. */
-  private async linkedClones(template: Guest, disks: readonly DoomedDisk[]): Promise<Guest[]> {
+  private async linkedClones(template: Guest, disks: readonly DeletedVolume[]): Promise<Guest[]> {
     const {cluster, storages} = this
     const vmids = new Set<number>()
     const content = template.type === 'qemu' ? 'images' : 'rootdir'
     for (const storage of new Set(disks.map(({volume}) => volume.split(':')[0] ?? ''))) {
       const volumes = await storages.volumes(template.node, storage, {content})
       const names = volumes.unwrapOr([]).map(({volume}) => volume)
-      for (const disk of disks) for (const vmid of builtUpon(disk.volume, names)) vmids.add(vmid)
+      for (const disk of disks) for (const vmid of linkedCloneVmids(disk.volume, names)) vmids.add(vmid)
     }
 
     if (vmids.size === 0) return []
@@ -156,11 +156,11 @@ export class DeleteService extends Service {
   }
 
   /** Disks with the guest's VMID on its node's storages that are not in its configuration. */
-  private async unreferenced(guest: Guest, named: readonly DoomedDisk[]): Promise<DoomedDisk[]> {
+  private async unreferenced(guest: Guest, named: readonly DeletedVolume[]): Promise<DeletedVolume[]> {
     const {storages} = this
     const known = new Set(named.map(({volume}) => volume))
     const states = (await storages.list(guest.node)).unwrapOr([])
-    const found: DoomedDisk[] = []
+    const found: DeletedVolume[] = []
     for (const {active, content, enabled, storage} of states) {
       if (!active || !enabled || !content.some((kind) => kind === 'images' || kind === 'rootdir')) continue
       const volumes = (await storages.volumes(guest.node, storage, {vmid: guest.vmid})).unwrapOr([])
@@ -177,7 +177,7 @@ export class DeleteService extends Service {
     const {cluster, guests, pve} = this
     const {purge, unreferencedDisks} = options
     const task = {node: guest.node, type: guest.type === 'qemu' ? 'qmdestroy' : 'vzdestroy', vmid: guest.vmid}
-    const send = () => following(cluster, guest, (there) => guests.delete(there, {purge, unreferencedDisks}))
+    const send = () => followingMigration(cluster, guest, (there) => guests.delete(there, {purge, unreferencedDisks}))
     return startTask(pve, task, send, {
       signal,
       // Check before a retry, because the VMID may belong to another guest by then.

@@ -2,7 +2,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 
-export function ofTemplate(verb: string, guest: Guest): Failure {
+export function templateRefusal(verb: string, guest: Guest): Failure {
   const command = guest.type === 'qemu' ? `vm create NAME ${guest.vmid}` : `lxc clone ${guest.vmid} NAME`
   return failure('refused', `${guestLabel(guest)} is a template and cannot ${verb}`, {
     hint: `To clone it: homelab proxmox ${command}`,
@@ -23,7 +23,7 @@ export function notRunning(verb: string, guest: Guest): Failure {
   })
 }
 
-export function startedFirst(failed: Failure, {name, type, vmid}: Guest): Failure {
+export function withStartFirstHint(failed: Failure, {name, type, vmid}: Guest): Failure {
   return {...failed, hint: `Start it first: homelab proxmox ${topicOf(type)} start ${name ?? vmid}`}
 }
 
@@ -36,7 +36,7 @@ export function duringShutdown(verb: string, guest: Guest, failed: Failure, shut
   }
 }
 
-export function givenUp(guest: Guest, what: string, upid: string): Failure {
+export function haErrorFailure(guest: Guest, what: string, upid: string): Failure {
   return failure('task-failed', `the HA manager gave up on the ${what}: ${guestLabel(guest)} is in the state "error"`, {
     hint: `Disable the HA resource to clear the error, then try again: homelab proxmox ha set ${guest.vmid} --state disabled`,
     upid,

@@ -1,16 +1,23 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {parseStartup, type Startup} from '../../domain/guest-config/startup-order.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {isAlreadyRunning, isGuestNotThere, isLockTimeout, isNotRunning} from '../../repositories/failure.js'
+import {isAlreadyRunning, isGuestNotOnNode, isLockTimeout, isNotRunning} from '../../repositories/failure.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-import {whereNow, following} from '../lookup/follow-guest.js'
+import {locateGuest, followingMigration} from '../lookup/follow-guest.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {fanOut} from '../operation/fan-out.js'
 import {gotNoLock, startTask} from '../operation/repeat.js'
-import {patience, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
-import {duringShutdown, givenUp, ofTemplate, resumeInstead, startedFirst, notRunning} from './power-failures.js'
+import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
+import {
+  duringShutdown,
+  haErrorFailure,
+  templateRefusal,
+  resumeInstead,
+  withStartFirstHint,
+  notRunning,
+} from './power-failures.js'
 import type {Failure} from '../../domain/failure.js'
-import type {GuestNow} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../domain/guest/now.js'
 import {QemuRepository, type ShutdownOptions} from '../../repositories/guest/guests.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
@@ -26,7 +33,7 @@ export interface PowerOptions extends ShutdownOptions {
 }
 
 interface RunOptions extends PowerOptions {
-  readonly now: GuestNow
+  readonly now: CurrentGuestStatus
 }
 
 export interface PowerPreview {
@@ -70,34 +77,32 @@ export class PowerService extends Service {
 
   /** Plans an action. Reads the status from the guest's node, because the list of resources can be ten seconds old. */
   plan(verb: PowerVerb, guest: Guest, options: PowerOptions): ResultAsync<Plan<PowerPreview, GuestChange>, Failure> {
-    if (guest.template) return errAsync(ofTemplate(verb, guest))
-    return following(this.cluster, guest, (there) => this.guests.current(there).map((now) => ({there, now}))).andThen(
-      ({now, there}) => {
-        const {status} = now
-        if (mustResume(verb, status)) return errAsync(resumeInstead(there, status))
-        const goal = goalOf(verb, options)
-        if (status === 'stopped' && status !== goal && needsRunning(verb, there))
-          return this.planElsewhere(verb, there, options)
-        const changed = REPEATABLE.has(verb) || status !== goal
-        const {force, timeoutSeconds, toDisk} = options
-        const nativeOptions = {
-          timeout: timeoutSeconds,
-          ...(force === true && {forceStop: true}),
-          ...(toDisk === true && {todisk: true}),
-        }
-        return okAsync(
-          makePlan<PowerPreview, GuestChange>({
-            preview: {status, changed},
-            changes: changed,
-            commands: [{node: there.node, command: guestCommand(there.type, verb, [there.vmid], nativeOptions)}],
-            apply: (waitOptions) =>
-              changed
-                ? this.change(verb, there, {...options, now}, waitOptions)
-                : okAsync(changeOf(there, goal, false)),
-          }),
-        )
-      },
-    )
+    if (guest.template) return errAsync(templateRefusal(verb, guest))
+    return followingMigration(this.cluster, guest, (there) =>
+      this.guests.current(there).map((now) => ({there, now})),
+    ).andThen(({now, there}) => {
+      const {status} = now
+      if (mustResume(verb, status)) return errAsync(resumeInstead(there, status))
+      const goal = goalOf(verb, options)
+      if (status === 'stopped' && status !== goal && needsRunning(verb, there))
+        return this.planElsewhere(verb, there, options)
+      const changed = REPEATABLE.has(verb) || status !== goal
+      const {force, timeoutSeconds, toDisk} = options
+      const nativeOptions = {
+        timeout: timeoutSeconds,
+        ...(force === true && {forceStop: true}),
+        ...(toDisk === true && {todisk: true}),
+      }
+      return okAsync(
+        makePlan<PowerPreview, GuestChange>({
+          preview: {status, changed},
+          changes: changed,
+          commands: [{node: there.node, command: guestCommand(there.type, verb, [there.vmid], nativeOptions)}],
+          apply: (waitOptions) =>
+            changed ? this.change(verb, there, {...options, now}, waitOptions) : okAsync(changeOf(there, goal, false)),
+        }),
+      )
+    })
   }
 
   /**
@@ -109,8 +114,10 @@ export class PowerService extends Service {
     guest: Guest,
     options: PowerOptions,
   ): ResultAsync<Plan<PowerPreview, GuestChange>, Failure> {
-    return whereNow(this.cluster, guest).andThen((now) =>
-      now.node === guest.node ? errAsync(startedFirst(notRunning(verb, guest), guest)) : this.plan(verb, now, options),
+    return locateGuest(this.cluster, guest).andThen((now) =>
+      now.node === guest.node
+        ? errAsync(withStartFirstHint(notRunning(verb, guest), guest))
+        : this.plan(verb, now, options),
     )
   }
 
@@ -150,14 +157,14 @@ export class PowerService extends Service {
           : errAsync(failed),
       )
       .orElse((failed) =>
-        isGuestNotThere(failed) || isNotRunning(failed) || isAlreadyRunning(failed)
-          ? whereNow(this.cluster, guest).andThen((now) => {
+        isGuestNotOnNode(failed) || isNotRunning(failed) || isAlreadyRunning(failed)
+          ? locateGuest(this.cluster, guest).andThen((now) => {
               if (now.node !== guest.node) return this.power(verb, now, options, waitOptions)
-              return isGuestNotThere(failed) ? errAsync(failed) : this.acceptIfInState(verb, now, options, failed)
+              return isGuestNotOnNode(failed) ? errAsync(failed) : this.acceptIfInState(verb, now, options, failed)
             })
           : errAsync(failed),
       )
-      .mapErr((failed) => (isNotRunning(failed) ? startedFirst(failed, guest) : failed))
+      .mapErr((failed) => (isNotRunning(failed) ? withStartFirstHint(failed, guest) : failed))
       .orElse((failed) =>
         isLockTimeout(failed)
           ? this.explainLock(verb, guest, failed).orElse((why) => (gotNoLock(why) ? run() : errAsync(why)))
@@ -192,7 +199,7 @@ export class PowerService extends Service {
   }
 
   /** Stops a guest. If the release supports it, this also ends a running shutdown; with HA, that happens automatically. */
-  private stop(guest: Guest, {haManaged}: GuestNow): ResultAsync<string, Failure> {
+  private stop(guest: Guest, {haManaged}: CurrentGuestStatus): ResultAsync<string, Failure> {
     return this.releases.release().andThen((release) => {
       const overruleShutdown = !haManaged && compareReleases(release, '8.2') >= 0
       return this.guests.stop(guest, {overruleShutdown})
@@ -257,12 +264,12 @@ export class PowerService extends Service {
         const current = await this.guests.current(now)
         reportAnswer(waitOptions, upid, current)
         if (current.isOk() && current.value.status === goal) return ok(now)
-        const found = await whereNow(this.cluster, guest)
+        const found = await locateGuest(this.cluster, guest)
         if (found.isOk()) now = found.value
         else if (found.error.kind === 'not-found') return err(found.error)
-        return now.haState === 'error' ? err(givenUp(now, what, upid)) : undefined
+        return now.haState === 'error' ? err(haErrorFailure(now, what, upid)) : undefined
       },
-      patience(waitOptions, this.clock, HA_POLL_MS, `the HA manager's ${what}`, upid),
+      pollingOptions(waitOptions, this.clock, HA_POLL_MS, `the HA manager's ${what}`, upid),
     )
   }
 }

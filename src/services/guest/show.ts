@@ -2,7 +2,7 @@ import {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {readConfig, type ConfigValues} from '../../domain/guest-config/config.js'
 import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
 
@@ -16,7 +16,7 @@ export class ShowGuestService extends Service {
   /** The current state of a guest, and its configuration in readable form, with flags as booleans and hidden secrets. */
   show(type: GuestType, nameOrId: string): ResultAsync<ShownGuest, Failure> {
     return this.names.find(type, nameOrId).andThen((found) =>
-      following(this.cluster, found, (guest) =>
+      followingMigration(this.cluster, found, (guest) =>
         ResultAsync.combine([this.guests.config(guest), this.guests.status(guest)] as const).map(
           ([fields, status]) => ({
             ...guest,

@@ -2,9 +2,9 @@ import {defined} from '../../domain/defined.js'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestOnNode} from '../../domain/guest.js'
-import type {GuestNow, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** Measurements older than this are not reported as the current data rates. */
@@ -19,7 +19,8 @@ type Rates = Pick<
  * Resource usage of a guest. Data rates are averages of the last measured minute; they are absent if the guest is stopped, or was
  * not measured recently.
  */
-export interface GuestStats extends Rates, Omit<GuestNow, 'agentEnabled' | 'haManaged' | 'template'>, GuestOnNode {
+export interface GuestStats
+  extends Rates, Omit<CurrentGuestStatus, 'agentEnabled' | 'haManaged' | 'template'>, GuestOnNode {
   /** End of the minute that the data rates belong to. */
   readonly ratesAt?: string
   readonly historySpan?: HistorySpan
@@ -33,7 +34,7 @@ export class StatsService extends Service {
 
   /** @param span time span of the history; without it, there is none */
   async read(guest: Guest, span?: HistorySpan): Promise<Awaited<ResultAsync<GuestStats, Failure>>> {
-    return this.limit.run(guest.node, () => following(this.cluster, guest, (at) => this.readAt(at, span)))
+    return this.limit.run(guest.node, () => followingMigration(this.cluster, guest, (at) => this.readAt(at, span)))
   }
 
   private readAt(guest: Guest, span: HistorySpan | undefined): ResultAsync<GuestStats, Failure> {
@@ -50,7 +51,7 @@ export class StatsService extends Service {
     guest: Guest,
     span: HistorySpan | undefined,
     hour: readonly UsagePoint[],
-    {status}: GuestNow,
+    {status}: CurrentGuestStatus,
   ): ResultAsync<readonly UsagePoint[] | undefined, Failure> {
     if (span === undefined) return okAsync(undefined)
     return span === 'hour' && status !== 'stopped' ? okAsync(hour) : this.guests.history(guest, span)
@@ -75,7 +76,7 @@ function ratesIn(points: readonly UsagePoint[]): (Rates & {readonly ratesAt: str
 
 function statsOf(
   guest: Guest,
-  {agentEnabled: _agent, haManaged: _ha, template: _template, ...now}: GuestNow,
+  {agentEnabled: _agent, haManaged: _ha, template: _template, ...now}: CurrentGuestStatus,
   rates: ReturnType<typeof ratesIn>,
   span: HistorySpan | undefined,
   history: readonly UsagePoint[] | undefined,

@@ -8,7 +8,7 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isRootOnly} from '../../repositories/failure.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {type Plan, makePlan} from '../operation/plan.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
@@ -32,7 +32,7 @@ export class UnlockService extends Service {
    * password may unlock guests, and only VMs; otherwise the failure contains the command for the node.
    */
   plan(listed: Guest): ResultAsync<Plan<UnlockPreview, UnlockChange>, Failure> {
-    return following(this.cluster, listed, (guest) =>
+    return followingMigration(this.cluster, listed, (guest) =>
       this.guests.config(guest).map((config) => ({guest, lock: config['lock']})),
     ).andThen(({guest, lock: found}) => {
       const {node, status, type, vmid} = guest

@@ -6,7 +6,7 @@ import {Service} from '../service.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {AddressFilter, GuestAddress} from '../../domain/guest/address.js'
-import type {GuestNow} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../domain/guest/now.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -40,7 +40,7 @@ export class GuestProbe extends Service {
 
   /** Checks that the agent responds by reading its version. Unlike a ping this is a GET request, which can be repeated if the response is lost. */
   ping(guest: GuestRef): ResultAsync<unknown, Failure> {
-    return this.agent.ask(running(guest), 'info')
+    return this.agent.query(running(guest), 'info')
   }
 
   /** The matching addresses, the most useful first; empty while the guest has none. */
@@ -76,7 +76,7 @@ export class GuestChecks extends Service {
   /** Checks several conditions of a guest. Values that they have in common are read only once. */
   at(
     guest: GuestRef,
-    now: GuestNow,
+    now: CurrentGuestStatus,
     waitOptions: WaitOptions,
     request?: AddressFilter,
   ): {judge(condition: WaitCondition): Promise<Failure | Verdict>} {

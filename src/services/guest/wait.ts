@@ -1,11 +1,11 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
-import type {GuestNow} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../domain/guest/now.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {
   checkConditions,
-  judgeByStatus,
+  checkConditionByStatus,
   needsRunning,
   pending,
   type Verdict,
@@ -88,7 +88,7 @@ export class WaitService extends Service {
     return checkConditions(request.conditions, guest.type, request.any).asyncAndThen(() =>
       new ResultAsync(this.limit.run(guest.node, () => this.guests.current(guest))).andThen((now) => {
         const verdicts = request.conditions.map(
-          (condition) => judgeByStatus(condition, {...now, status: 'running'}) ?? pending(''),
+          (condition) => checkConditionByStatus(condition, {...now, status: 'running'}) ?? pending(''),
         )
         const hopeless = whyImpossible(request, verdicts)
         return hopeless === undefined
@@ -182,7 +182,7 @@ export class WaitService extends Service {
   }
 
   /** Updates the status of the guest. After a restart, all conditions must be checked again. */
-  private follow(wait: Wait, {status, uptimeSeconds = 0}: GuestNow): void {
+  private follow(wait: Wait, {status, uptimeSeconds = 0}: CurrentGuestStatus): void {
     const since = this.clock.now() - uptimeSeconds * 1000
     const restarted = wait.runningSince !== undefined && since > wait.runningSince + RESTART_MARGIN_MS
     if (status !== 'running' || restarted) wait.held.clear()
@@ -244,11 +244,15 @@ export class WaitService extends Service {
  * Evaluates a condition against the guest's status. A guest that this command started and that has stopped again will
  * stay stopped, unless HA restarts it.
  */
-function evaluateStatus(condition: WaitCondition, now: GuestNow, {startedByUs}: WaitRequest): Verdict | undefined {
+function evaluateStatus(
+  condition: WaitCondition,
+  now: CurrentGuestStatus,
+  {startedByUs}: WaitRequest,
+): Verdict | undefined {
   const isOver = startedByUs === true && now.status === 'stopped' && now.lock === undefined && !now.haManaged
   return isOver && needsRunning(condition)
     ? {state: 'impossible', seen: 'it has stopped again'}
-    : judgeByStatus(condition, now)
+    : checkConditionByStatus(condition, now)
 }
 
 /**

@@ -96,7 +96,7 @@ function importCreation(maker: VmImportMaker): GuestCreation<CheckedImport> {
       ...devices.disks.flatMap(({storage}) => storage ?? []),
       ...(workingStorage === undefined ? [] : [workingStorage]),
     ],
-    leavesStorageOpen: ({devices}) => devices.disks.some(({storage}) => storage === undefined),
+    needsDefaultStorage: ({devices}) => devices.disks.some(({storage}) => storage === undefined),
     settings: () => ({options: {}}),
     makerOf: () => maker,
   }

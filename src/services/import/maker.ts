@@ -16,7 +16,13 @@ import {importStorages, type ImportStorages, type PlannedImport} from '../../dom
 import {formatSize} from '../../domain/text/size.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import type {FreshGuest, SetupSteps} from '../create/finish.js'
-import {requirementsOf, startWords, vmidsFor, type GuestCreateRequest, type NamedGuest} from '../create/request.js'
+import {
+  requirementsOf,
+  describeStartSteps,
+  vmidsFor,
+  type GuestCreateRequest,
+  type NamedGuest,
+} from '../create/request.js'
 import type {GuestMaker, PlacedGuest, PreparedGuests, UnfinishedGuest} from '../create/sources.js'
 import {NewGuestService, type GuestPlace} from '../create/submit.js'
 import {ReachCheck} from '../placement/reach.js'
@@ -96,7 +102,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       storages: storages.needs,
       before: [],
       making: `import ${source.volume}`,
-      after: ['verify the disks', ...startWords(request)],
+      after: ['verify the disks', ...describeStartSteps(request)],
       parameters,
       warnings: [...importWarnings(vm, devices), ...uncheckedAddresses(request, resources)],
       notes: silentDrops(source),

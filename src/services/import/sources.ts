@@ -10,7 +10,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {ImportSourceRepository} from '../../repositories/import/sources.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {ReleaseGate} from '../access/release.js'
-import {unknownPlace} from '../file/place.js'
+import {checkNodeAndStorage} from '../file/place.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 
@@ -68,7 +68,7 @@ export class ImportSourceService extends Service {
   }
 
   private async listIn(resources: ClusterResources, node: string | undefined): Promise<Result<SourceList, Failure>> {
-    const unknown = unknownPlace(resources, {node})
+    const unknown = checkNodeAndStorage(resources, {node})
     if (unknown !== undefined) return err(unknown)
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((member) => member.node))
     const storages = resources.storages.filter(

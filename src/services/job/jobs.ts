@@ -18,12 +18,12 @@ import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
 import {jobWarnings} from './warnings.js'
-import {afterwards, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
+import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
 import {jobRunPlan, type JobRunPlan} from './run.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
-import {repeatedIfLost} from '../operation/repeat.js'
+import {retryIfLost} from '../operation/repeat.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
 /** The number of next runs in a preview. */
@@ -131,7 +131,7 @@ export class BackupJobService extends Service {
         preview: {id},
         destructive: true,
         apply: () =>
-          accepted(repeatedIfLost(() => this.jobs.delete(id)))
+          accepted(retryIfLost(() => this.jobs.delete(id)))
             .andThen(() => this.jobs.list())
             .andThen((jobs) => (jobs.some((job) => job.id === id) ? err(failed) : ok({id, changed: true as const}))),
       }),
@@ -145,7 +145,7 @@ export class BackupJobService extends Service {
   ): ResultAsync<ChangedJob, Failure> {
     const changed = isNew || changes.length > 0
     const send = () => (isNew ? this.jobs.create(id, parameters) : this.jobs.update(id, parameters, unset))
-    return (changed ? accepted(repeatedIfLost(send)) : okAsync<void, Failure>(undefined))
+    return (changed ? accepted(retryIfLost(send)) : okAsync<void, Failure>(undefined))
       .andThen(() => ResultAsync.combine([this.jobs.list(), this.cluster.resources('vm')]))
       .andThen(([jobs, {guests}]) => {
         const job = jobs.find((candidate) => candidate.id === id)
@@ -176,7 +176,7 @@ export class BackupJobService extends Service {
         const both = unset.find((key) => parameters[key] !== undefined)
         if (both !== undefined) return fail('usage', `cannot set and unset ${both} at once`)
         const changes = jobDifferences(options, parameters, unset)
-        const job = afterwards(before, settings, unset)
+        const job = jobAfterChange(before, settings, unset)
         const incomplete = checkComplete(job)
         if (incomplete.isErr()) return err(incomplete.error)
         return jobWarnings(job, resources).map((warnings) => {

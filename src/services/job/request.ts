@@ -74,7 +74,11 @@ function isNamed(job: BackupJob | undefined, name: string): boolean {
 }
 
 /** The job after the change, with the options that checks need. */
-export function afterwards(before: BackupJob | undefined, request: JobOptions, unset: readonly string[]): JobOptions {
+export function jobAfterChange(
+  before: BackupJob | undefined,
+  request: JobOptions,
+  unset: readonly string[],
+): JobOptions {
   const kept = before === undefined ? {} : {...before}
   const gone = new Set(unset)
   const {vmids, all, pool, exclude, node, storage, notesTemplate, ...rest} = {...kept, ...request}

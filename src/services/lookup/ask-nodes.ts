@@ -9,7 +9,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
  * Reads missing data directly from the nodes: the guests and storages of a node whose `pvestatd` may be hanging, and
  * new storages that the cluster still reports as unavailable.
  */
-export async function askNodes(
+export async function readFromNodes(
   connection: ConstructorParameters<typeof NodeRepository>[0],
   resources: ClusterResources,
   isMissing: (storage: NodeStorage) => boolean,

@@ -2,7 +2,7 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {isGuestNotThere} from '../../repositories/failure.js'
+import {isGuestNotOnNode} from '../../repositories/failure.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Inventory} from './inventory.js'
@@ -11,7 +11,7 @@ import type {Inventory} from './inventory.js'
  * Looks up a guest's current node. Fails with `not-found` if the guest was deleted, even if a new guest on another node
  * has its VMID. Passes on the failures of API requests.
  */
-export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, Failure> {
+export function locateGuest(cluster: Inventory, guest: Guest): ResultAsync<Guest, Failure> {
   const {name, type, vmid} = guest
   const find = ({guests}: ClusterResources) =>
     guests.find((candidate) => candidate.vmid === vmid && candidate.type === type)
@@ -31,14 +31,14 @@ export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, F
  * and for requests that do nothing on the wrong node.
  * Fails with the failure of `act`, or with `not-found` if the guest was deleted.
  */
-export function following<T>(
+export function followingMigration<T>(
   cluster: Inventory,
   guest: Guest,
   act: (guest: Guest) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   return act(guest).orElse((failed) =>
-    isGuestNotThere(failed)
-      ? whereNow(cluster, guest).andThen((now) => (now.node === guest.node ? errAsync(failed) : act(now)))
+    isGuestNotOnNode(failed)
+      ? locateGuest(cluster, guest).andThen((now) => (now.node === guest.node ? errAsync(failed) : act(now)))
       : errAsync(failed),
   )
 }

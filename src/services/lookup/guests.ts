@@ -1,19 +1,25 @@
 import {err, ok, Result, type ResultAsync} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {fail, failAsync, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {
   topicOf,
   byVmid,
   guestNoun,
   guestRef,
-  guestsCalled,
+  findGuestsByName,
   vmidIn,
   type Guest,
   type GuestType,
   type GuestOnNode,
 } from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
-import {chosenOneWay, parseSelector, selectorOf, type GuestChoice, type Selector} from '../../domain/guest/choose.js'
+import {
+  checkSingleSelection,
+  parseSelector,
+  selectorOf,
+  type GuestChoice,
+  type Selector,
+} from '../../domain/guest/choose.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {closest} from '../../domain/text/suggest.js'
 
@@ -77,7 +83,7 @@ export class GuestService extends Service {
       return failAsync('usage', `missing ${guestNoun(type)}`, {hint: 'Use a name or VMID, -l/--selector, or --all'})
     }
 
-    return chosenOneWay(targets)
+    return checkSingleSelection(targets)
       .asyncAndThen(({names}) => this.cluster.current({type, ...(names.length > 0 && {names})}))
       .andThen(({guests}) =>
         choose(guests, type, targets)
@@ -92,7 +98,7 @@ export class GuestService extends Service {
  * failure.
  */
 export function orUnknown(failed: Failure): Result<string, Failure> {
-  return leavesOpen(failed) ? ok('unknown') : err(failed)
+  return isOutcomeUnknown(failed) ? ok('unknown') : err(failed)
 }
 
 export function changeOf(guest: Guest, status: string, changed: boolean): GuestChange {
@@ -126,7 +132,7 @@ export function resolveGuest(
   const noun = guestNoun(type)
   const list =
     type === undefined ? 'homelab proxmox vm list, homelab proxmox lxc list' : `homelab proxmox ${topicOf(type)} list`
-  const found = guestsCalled(guests, nameOrId)
+  const found = findGuestsByName(guests, nameOrId)
   const own = found.filter((guest) => isOf(guest, type))
   const [guest, another] = own
   // The type of guest can decide between two equal names, but not between a name and another guest's VMID.

@@ -1,6 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {guestsCalled, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ClusterRepository} from '../../repositories/cluster/cluster.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 
@@ -99,7 +99,7 @@ export class Inventory extends ClusterRepository {
     const silent = kind !== 'vm' && reported.nodes.some(({status}) => status === 'unknown')
     const complete =
       silent || reported.storages.some(isMissing)
-        ? await (await import('./ask-nodes.js')).askNodes(this.connection, resources, isMissing)
+        ? await (await import('./ask-nodes.js')).readFromNodes(this.connection, resources, isMissing)
         : resources
     return {read, resources: await this.withCurrent(complete, read)}
   }
@@ -113,7 +113,7 @@ export class Inventory extends ClusterRepository {
       ),
     ).filter((list) => !has(read, list))
     if (names === undefined) return this.withCurrent(resources, left)
-    const called = (name: string, {guests}: ClusterResources): Guest[] => guestsCalled(guests, name)
+    const called = (name: string, {guests}: ClusterResources): Guest[] => findGuestsByName(guests, name)
     const meant = listsOf(names.flatMap((name) => called(name, resources)))
     const confirmed = await this.withCurrent(
       resources,

@@ -11,7 +11,7 @@ const RENAME_WAIT_MS = 10_000
  * Detects guests that several clients give the same name at the same time. Names cannot be reserved, so each client
  * checks again after naming its guest, and the last one sees the conflict.
  */
-export class Namesakes extends Service {
+export class NameConflicts extends Service {
   /** Returns the other guest that wins a name conflict; undefined if this guest can keep its name. */
   async owner(guest: Pick<Guest, 'name' | 'vmid'>, signal?: AbortSignal): Promise<Guest | undefined> {
     let other: Guest | undefined
@@ -38,6 +38,6 @@ export class Namesakes extends Service {
 }
 
 /** Returns a fallback name for a guest that lost a name conflict: `web.lab` becomes `web-105.lab`. */
-export function spareName(name: string, vmid: number): string {
+export function fallbackName(name: string, vmid: number): string {
   return name.replace(/^[^.]*/, (host) => `${host}-${vmid}`)
 }

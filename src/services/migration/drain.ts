@@ -116,7 +116,7 @@ export class DrainService extends Service {
     const moving = (journal?.steps ?? []).filter(({state}) => state === 'begun' || state === 'returning')
     const settled = await this.watch.settled(new Set(moving.map(({vmid}) => vmid)), waitOptions)
     if (settled.isErr()) return err(settled.error)
-    const looked = await this.facts.look((guest) => guest.node === node, node)
+    const looked = await this.facts.read((guest) => guest.node === node, node)
     if (looked.isErr()) return err(looked.error)
     const facts = looked.value
     const kept = journal === undefined ? [] : stepsToResume(journal, facts.guests)

@@ -115,7 +115,7 @@ export class JournalledMoves extends Service {
     if (noted.isErr()) return noted
     const done = await this.powers.power(verb, guest, {}, this.settings.waitOptions)
     if (done.isOk()) return ok(undefined)
-    return err((await this.watch.judge(done.error, guest, verb === 'shutdown')).failure)
+    return err((await this.watch.classifyFailure(done.error, guest, verb === 'shutdown')).failure)
   }
 
   private async find(vmid: number) {
@@ -135,7 +135,7 @@ export class JournalledMoves extends Service {
       this.settings.waitOptions,
     )
     if (moved.isOk()) return this.arrived(guest, request, moved.value.node)
-    const {failure: judged, node} = await this.watch.judge(moved.error, guest, guest.status === 'running')
+    const {failure: judged, node} = await this.watch.classifyFailure(moved.error, guest, guest.status === 'running')
     // If the guest is known to be unchanged, there is nothing to undo later.
     const asBefore = exitCodeOf(judged) === EXIT_REFUSED && judged.kind !== 'no-quorum' && node === request.from
     if ((asBefore || wasForbidden(judged)) && !request.begun) {
@@ -155,7 +155,7 @@ export class JournalledMoves extends Service {
     if (!begun || manner !== 'restart') return ok(node)
     const started = await this.powers.power('start', {...guest, node}, {}, this.settings.waitOptions)
     if (started.isOk()) return ok(node)
-    return err((await this.watch.judge(started.error, guest, false)).failure)
+    return err((await this.watch.classifyFailure(started.error, guest, false)).failure)
   }
 }
 

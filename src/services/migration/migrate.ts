@@ -4,8 +4,8 @@ import {parseStorageMap, type StorageMap} from '../../domain/backup/restore-plan
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
-import {copiedDisks, PLACEMENT_POLICY, PlaceIndex, snapshotTie} from '../../domain/placement/reach.js'
-import {topicOf, guestLabel, guestsCalled, type Guest} from '../../domain/guest.js'
+import {copiedDisks, PLACEMENT_POLICY, PlaceIndex, snapshotMigrationBlocker} from '../../domain/placement/reach.js'
+import {topicOf, guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
 import {haObstacle, NO_HA_RULES} from '../../domain/placement/ha-rules.js'
 import {
   moveModeOf,
@@ -19,9 +19,9 @@ import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import {checkNode} from '../lookup/node.js'
 import {changeOf, orUnknown, type GuestChange} from '../lookup/guests.js'
 import {startTask} from '../operation/repeat.js'
-import {patience, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
+import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-import {whereNow} from '../lookup/follow-guest.js'
+import {locateGuest} from '../lookup/follow-guest.js'
 import {PlacementFactsService} from '../placement/facts.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
@@ -83,7 +83,7 @@ export class MigrateService extends Service {
   isNode(word: string): ResultAsync<boolean, Failure> {
     return this.cluster
       .current({names: [word]})
-      .map(({guests, nodes}) => nodes.some(({node}) => node === word) && guestsCalled(guests, word).length === 0)
+      .map(({guests, nodes}) => nodes.some(({node}) => node === word) && findGuestsByName(guests, word).length === 0)
   }
 
   /** The current state of the guest, with `refusal` if it cannot move. */
@@ -201,7 +201,7 @@ export class MigrateService extends Service {
     let begun = false
     return until(
       async () => {
-        const found = await whereNow(this.cluster, guest)
+        const found = await locateGuest(this.cluster, guest)
         reportAnswer(waitOptions, upid, found)
         if (found.isErr()) return found.error.kind === 'not-found' ? err(found.error) : undefined
         const {haState = '', node} = found.value
@@ -214,13 +214,13 @@ export class MigrateService extends Service {
         const why = begun ? 'HA moved it to another node, or back' : 'HA did not start the migration'
         return err(notMoved(found.value, target, why, upid))
       },
-      patience(waitOptions, this.clock, POLL_MS, `the HA manager's ${what}`, upid),
+      pollingOptions(waitOptions, this.clock, POLL_MS, `the HA manager's ${what}`, upid),
     )
   }
 
   /** The guest on its current node, after its task has succeeded. */
   private async verifyOnTarget(guest: Guest, target: string, what: string): Promise<Result<Guest, Failure>> {
-    const found = await whereNow(this.cluster, guest)
+    const found = await locateGuest(this.cluster, guest)
     return found.andThen((now) =>
       now.node === target
         ? ok(now)
@@ -282,7 +282,7 @@ export class MigrateService extends Service {
 
       const index = new PlaceIndex({guests, nodes, storages, rules: NO_HA_RULES})
       const moving = {...guest, needs, status: running ? ('running' as const) : ('stopped' as const)}
-      const tie = snapshotTie(moving, index)
+      const tie = snapshotMigrationBlocker(moving, index)
       if (tie !== undefined) {
         const remedy = `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
         return cannotMove(guest, target, {reason: tie, remedy})

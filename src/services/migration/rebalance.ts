@@ -54,7 +54,7 @@ export class RebalanceService extends Service {
    * @returns `refused` for a single node, `no-quorum` if nothing can be moved
    */
   async plan(maxMoves: number, parallel: number): Promise<Result<Plan<Rebalance, Rebalanced>, Failure>> {
-    const facts = await this.facts.look((guest) => takesMemory(guest))
+    const facts = await this.facts.read((guest) => takesMemory(guest))
     if (facts.isErr()) return err(facts.error)
     const [first, ...others] = facts.value.nodes
     if (others.length === 0) {

@@ -8,7 +8,7 @@ import {moveModeOf} from '../../domain/migration/preconditions.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {blockedText, type BlockedGuest, type PlannedMove} from '../../domain/migration/plan.js'
-import {fullAgain, type PlacementFacts} from '../../domain/placement/facts.js'
+import {returnMemoryCeiling, type PlacementFacts} from '../../domain/placement/facts.js'
 import {haReturns, planReturn, type PlannedStart, type ReturnPlan} from '../../domain/migration/return.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -23,7 +23,7 @@ import type {DrainSettings} from './drain.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
 /** The plan for moving guests back to a drained node. */
-export interface HomePlan extends Pick<ReturnPlan, 'blocked' | 'gone' | 'home' | 'moves' | 'starts'> {
+export interface NodeReturnPlan extends Pick<ReturnPlan, 'blocked' | 'gone' | 'home' | 'moves' | 'starts'> {
   readonly node: string
   /** True if the drain has enabled the maintenance mode, which ends now. */
   readonly maintenance: boolean
@@ -67,7 +67,7 @@ export class ReturnService extends Service {
     parallel: number,
     waitOptions: WaitOptions,
     back: Returned['moved'] = [],
-  ): Promise<Result<Plan<HomePlan, Returned>, Failure>> {
+  ): Promise<Result<Plan<NodeReturnPlan, Returned>, Failure>> {
     const read = this.settings.journals(node).read()
     if (read.isErr()) return err(read.error)
     const ready = await this.watch.ready(node)
@@ -85,7 +85,7 @@ export class ReturnService extends Service {
     const vmids = new Set(origins.map(({vmid}) => vmid))
     const settled = await this.watch.settled(vmids, waitOptions)
     if (settled.isErr()) return err(settled.error)
-    const facts = await this.facts.look(({vmid}) => vmids.has(vmid))
+    const facts = await this.facts.read(({vmid}) => vmids.has(vmid))
     return facts.andThen((known) => {
       const maintenance = journal.maintenance === true
       if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
@@ -127,7 +127,7 @@ export class ReturnService extends Service {
   private policyFor({memoryBytes = 0, node}: DrainJournal, facts: PlacementFacts): PlacementPolicy {
     const {ceilingGiven, policy} = this.settings
     if (ceilingGiven === true) return policy
-    return {...policy, memoryCeiling: Math.max(policy.memoryCeiling, fullAgain(node, memoryBytes, facts))}
+    return {...policy, memoryCeiling: Math.max(policy.memoryCeiling, returnMemoryCeiling(node, memoryBytes, facts))}
   }
 
   /**
@@ -135,7 +135,7 @@ export class ReturnService extends Service {
    * journal keeps the remaining steps.
    */
   private async execute(
-    plan: HomePlan,
+    plan: NodeReturnPlan,
     journal: DrainJournal,
     policy: PlacementPolicy,
     parallel: number,
@@ -212,7 +212,7 @@ export class ReturnService extends Service {
    * where they are will be migrated like the others.
    */
   private async letHaReturn(
-    {byHa, maintenance, node}: HomePlan,
+    {byHa, maintenance, node}: NodeReturnPlan,
     keeper: JournalKeeper,
     waitOptions: WaitOptions,
   ): Promise<Result<Returned['moved'], Failure>> {
@@ -258,7 +258,7 @@ function stopsReturn(failed: Failure): boolean {
 }
 
 /** The journal without guests that are back, deleted, or were never moved. */
-function remaining(journal: DrainJournal, plan: HomePlan, run: string): DrainJournal {
+function remaining(journal: DrainJournal, plan: NodeReturnPlan, run: string): DrainJournal {
   const over = new Set([...plan.home, ...plan.gone])
   return {
     ...journal,
@@ -269,7 +269,7 @@ function remaining(journal: DrainJournal, plan: HomePlan, run: string): DrainJou
 }
 
 function resultOf(
-  {blocked, gone, node}: HomePlan,
+  {blocked, gone, node}: NodeReturnPlan,
   moved: Returned['moved'],
   started: Returned['started'],
   failed: Returned['failed'],
@@ -285,7 +285,7 @@ function maintained(node: string): Failure {
   })
 }
 
-function allBlocked({blocked, node}: HomePlan): Failure {
+function allBlocked({blocked, node}: NodeReturnPlan): Failure {
   return failure('refused', `no guest can move back to ${node}: ${blockedText(blocked)}`, {
     hint: `Fix this, then run: homelab proxmox node return ${node}`,
     details: {node, blocked: blocked.map(({reason, vmid}) => ({vmid, reason}))},

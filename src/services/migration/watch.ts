@@ -31,7 +31,7 @@ const CLIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
 ])
 
 /** The outcome of a failed step, after checking the state of the guest. */
-export interface Judgement {
+export interface ClassifiedFailure {
   readonly failure: Failure
   /** The guest's current node, if the guest is known to be fine. */
   readonly node?: string
@@ -96,7 +96,7 @@ export class DrainWatch extends Service {
    * Checks the guest after a failure: `refused` (or the original refusal) if the guest is fine, `no-quorum` if quorum is lost, else `outcome-unknown`.
    * @param ran whether it should be running
    */
-  async judge(failed: Failure, who: GuestRef, ran: boolean): Promise<Judgement> {
+  async classifyFailure(failed: Failure, who: GuestRef, ran: boolean): Promise<ClassifiedFailure> {
     if (CLIENT_FAILURES.has(failed.kind)) return {failure: failed}
     const quorum = await this.quorum()
     const found = await this.cluster.resources()
@@ -143,7 +143,7 @@ function lost(guest: Guest, why: string): Failure {
   })
 }
 
-function unknown(failed: Failure, why: string): Judgement {
+function unknown(failed: Failure, why: string): ClassifiedFailure {
   return {failure: {...failed, kind: 'outcome-unknown', message: `${failed.message}, ${why}`}}
 }
 

@@ -100,14 +100,14 @@ export async function knownTasks(
  * Sends a request again if the response is lost; only for requests that can safely be repeated. If the second one is refused, the
  * first failure is returned, because the first request may have been carried out.
  */
-export function repeatedIfLost<T>(send: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
+export function retryIfLost<T>(send: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
   return send().orElse((lost) => (lost.kind === 'outcome-unknown' ? send().orElse(() => err(lost)) : err(lost)))
 }
 
 /**
  * Retries a task once if it could not lock its guest, and so changed nothing. Fails with the failure of the last run.
  */
-export function repeatedIfLocked<T>(run: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
+export function retryIfLocked<T>(run: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
   return run().orElse((failed) => (gotNoLock(failed) ? run() : err(failed)))
 }
 

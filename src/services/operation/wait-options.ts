@@ -37,7 +37,7 @@ export interface WaitOptions {
 const LAST_STEP_MS = 5 * 60_000
 
 /** Options for steps that must be finished even after an interruption or a timeout. */
-export function lasting({signal: _, ...options}: WaitOptions, clock: Clock): WaitOptions {
+export function uninterruptible({signal: _, ...options}: WaitOptions, clock: Clock): WaitOptions {
   return {...options, deadline: Math.max(options.deadline, clock.now() + LAST_STEP_MS)}
 }
 
@@ -47,7 +47,7 @@ export function reportAnswer(waitOptions: WaitOptions, wait: string, answer: Res
 }
 
 /** True if waiting ended before the task did. */
-export function goesOn({kind}: Failure): boolean {
+export function isTaskStillRunning({kind}: Failure): boolean {
   return kind === 'interrupted' || kind === 'timeout'
 }
 
@@ -74,7 +74,7 @@ function endOfWait(kind: 'interrupted' | 'timeout', what: string, upid?: string)
  * Returns options for `until`.
  * @param pauseMs the default interval between polls
  */
-export function patience(
+export function pollingOptions(
   {deadline, pollIntervalMs, signal}: WaitOptions,
   clock: Clock,
   pauseMs: Waiting<unknown>['pauseMs'],

@@ -34,7 +34,7 @@ export interface GuestPlacement {
 }
 
 /** The best other node for a guest. */
-export interface BetterPlace {
+export interface AlternativeNode {
   readonly node: string
   readonly reason: string
 }
@@ -86,16 +86,16 @@ export class PlacementService extends Service {
    * @param policyFor how each guest may be moved
    * @returns `no-capacity` or `refused` with the reasons of all nodes for a guest that no other node can take
    */
-  elsewhere(
+  bestOtherNodes(
     guests: readonly Pick<Guest, 'vmid'>[],
     policyFor: (guest: PlacementGuest) => PlacementPolicy,
-  ): ResultAsync<ReadonlyMap<number, Result<BetterPlace, Failure>>, Failure> {
+  ): ResultAsync<ReadonlyMap<number, Result<AlternativeNode, Failure>>, Failure> {
     const desired = new Set(guests.map(({vmid}) => vmid))
     return this.cluster.resources(undefined, 'all').andThen((resources) =>
       this.facts
         .complete(resources, ({vmid}) => desired.has(vmid))
         .map((first) => {
-          const places = new Map<number, Result<BetterPlace, Failure>>()
+          const places = new Map<number, Result<AlternativeNode, Failure>>()
           let facts = first
           for (const vmid of desired) {
             const guest = facts.guests.find((candidate) => candidate.vmid === vmid)
@@ -106,7 +106,7 @@ export class PlacementService extends Service {
 
             const others = withoutNode(explainGuest(facts, guest, policyFor(guest)), guest.node)
             const place = chooseNode(others, undefined, guestLabel(guest), resources)
-              .map(({candidate}): BetterPlace => ({node: candidate.node, reason: placementReason(others)}))
+              .map(({candidate}): AlternativeNode => ({node: candidate.node, reason: placementReason(others)}))
               .mapErr((failed) => noOtherNode(failed, guest, facts.nodes.length))
             places.set(vmid, place)
             if (place.isOk()) facts = withArrival(facts, guest, place.value.node)

@@ -18,11 +18,11 @@ import {MappingRepository, type ResourceMapping} from '../../repositories/cluste
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** Selects the guests to place. Only their configurations are read, and those of guests that HA keeps together with them. */
-export type Concerned = (guest: Guest) => boolean
+export type GuestFilter = (guest: Guest) => boolean
 
 type Mappings = ReadonlyMap<DeviceNeed['kind'], readonly ResourceMapping[]>
 
@@ -44,7 +44,7 @@ export class PlacementFactsService extends Service {
    * rules are a failure.
    * @param node the node whose guests must be up to date
    */
-  look(concerned: Concerned, node?: string): ResultAsync<PlacementFacts, Failure> {
+  read(concerned: GuestFilter, node?: string): ResultAsync<PlacementFacts, Failure> {
     return (
       node === undefined
         ? this.cluster.resources(undefined, 'all')
@@ -53,7 +53,7 @@ export class PlacementFactsService extends Service {
   }
 
   /** Like `look`, with resources that were already read. */
-  complete(resources: ClusterResources, concerned: Concerned): ResultAsync<PlacementFacts, Failure> {
+  complete(resources: ClusterResources, concerned: GuestFilter): ResultAsync<PlacementFacts, Failure> {
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
     const chosen = resources.guests.filter((guest) => online.has(guest.node) && concerned(guest))
     return this.haFacts(resources).andThen((ha) =>
@@ -97,7 +97,7 @@ export class PlacementFactsService extends Service {
   private configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
     const reads = guests.map((guest) =>
       this.limit.run(guest.node, () =>
-        following(this.cluster, guest, (there) => this.guests.config(there)).map(
+        followingMigration(this.cluster, guest, (there) => this.guests.config(there)).map(
           (config) => [guest.vmid, config] as const,
         ),
       ),

@@ -2,12 +2,12 @@ import {err, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
-import type {RoomNeed} from '../../domain/placement/new-guest.js'
+import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {AccessRepository} from '../../repositories/access/access.js'
-import {lackOfRoom} from '../storage/check.js'
+import {insufficientSpace} from '../storage/check.js'
 import {Service} from '../service.js'
 
 /** Requirements of a new guest, apart from memory. */
@@ -15,7 +15,7 @@ export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'sn
   /** Why the guest cannot run on this node, regardless of the requirements below. */
   readonly obstacle?: string | undefined
   /** Space for its new volumes, and for those of guests that will be created before it. */
-  readonly storages?: readonly RoomNeed[]
+  readonly storages?: readonly VolumeSpaceNeed[]
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
 }
@@ -48,7 +48,7 @@ export class ReachCheck extends Service {
       const node = nodeOf(placed.value)
       if (refused.has(node)) return placed
       const needs = await needsOn(node, placed.value)
-      const lack = await this.lack(node, needs)
+      const lack = await this.unmetRequirement(node, needs)
       const shortage = lack === undefined ? await this.shortage(node, needs) : undefined
       if (lack === undefined && shortage === undefined) return placed
       refused.set(node, lack ?? shortage?.message ?? '')
@@ -69,7 +69,7 @@ export class ReachCheck extends Service {
     for (const [storage, bytes] of desired) {
       const states = bytes === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
       const state = states.find((storageState) => storageState.storage === storage)
-      const full = state === undefined ? undefined : lackOfRoom(state, node, bytes, overcommit)
+      const full = state === undefined ? undefined : insufficientSpace(state, node, bytes, overcommit)
       if (full !== undefined) return full
     }
 
@@ -80,7 +80,10 @@ export class ReachCheck extends Service {
    * Returns which requirement a node does not meet, or undefined. Anything that the login may not see is left for the
    * server to check.
    */
-  async lack(node: string, {bridges, devices, obstacle, snippets = []}: ReachNeeds): Promise<string | undefined> {
+  async unmetRequirement(
+    node: string,
+    {bridges, devices, obstacle, snippets = []}: ReachNeeds,
+  ): Promise<string | undefined> {
     if (obstacle !== undefined) return obstacle
     if (bridges.length > 0) {
       const nodeBridges = (await this.bridgesOf(node)).unwrapOr<string[]>([])

@@ -149,7 +149,7 @@ export class EntryResource implements ResourceKind {
     if (change.action === 'finish') return okAsync(undefined)
     return this.requestFor(change, reader, context.secretsOf(change))
       .andThen((request) =>
-        reader.pve.repository(EntryRepository).carryOut(`${change.action} the ${noun} ${change.id}`, request),
+        reader.pve.repository(EntryRepository).sendRequest(`${change.action} the ${noun} ${change.id}`, request),
       )
       .andThen((answer) => {
         if (change.action !== 'create' || reveals === undefined) return ok(undefined)

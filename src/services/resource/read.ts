@@ -3,7 +3,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import type {Resource, ResourceId} from '../../domain/resource/resource.js'
-import {ApiDescription, ClusterReader} from '../../repositories/resource/reader.js'
+import {ReleaseSchema, ClusterReader} from '../../repositories/resource/reader.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import type {Gap, ResourceKind} from './kind.js'
@@ -23,13 +23,13 @@ export interface Reading {
 
 /** Opens readers for one cluster. */
 export class Readers extends Service {
-  #api: ResultAsync<ApiDescription, Failure> | undefined
+  #api: ResultAsync<ReleaseSchema, Failure> | undefined
 
   open(): ResultAsync<ClusterReader, Failure> {
     this.#api ??= this.pve
       .service(ReleaseGate)
       .release()
-      .map((release) => new ApiDescription(release))
+      .map((release) => new ReleaseSchema(release))
     return this.#api.map((api) => new ClusterReader(this.pve, api))
   }
 }

@@ -1,7 +1,7 @@
 import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
-import {fail, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {splitKey} from '../../domain/resource/firewall/items.js'
 import type {Desired, Resource, ResourceId} from '../../domain/resource/resource.js'
 import {restoring} from '../../domain/resource/restore.js'
@@ -75,7 +75,7 @@ export class RevertService extends Service {
       for (const desired of goals.filter((goal) => goal.length > 0))
         result = await this.restore(desired, settings, () => (hasWritten = true))
       const isWaiting = inFlight === 'last' || (inFlight === 'only' && !hasWritten)
-      const goesOn = result.isOk() ? isWaiting : leavesOpen(result.error)
+      const goesOn = result.isOk() ? isWaiting : isOutcomeUnknown(result.error)
       if (!goesOn || poll === POLLS) return result.map(() => (hasWritten ? 'undone' : 'unchanged'))
       await this.clock.sleep(PAUSE_MS)
     }

@@ -1,6 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
-import {fail, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {keyOf, stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compare, type Comparison} from './compare.js'
@@ -145,7 +145,7 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
 }
 
 function isTemporary(cause: Failure): boolean {
-  return leavesOpen(cause) || ['conflict', 'locked', 'no-quorum', 'permission'].includes(cause.kind)
+  return isOutcomeUnknown(cause) || ['conflict', 'locked', 'no-quorum', 'permission'].includes(cause.kind)
 }
 
 /** Reduces an undo to the changes that are possible, and reports the rest. */

@@ -1,14 +1,14 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {shellWord, agentCommand} from '../../domain/text/shell-words.js'
-import type {AgentAnswers, AgentQuestion, TrimmedPath} from '../../domain/shell/agent-answers.js'
+import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {byteText} from '../../domain/text/bytes.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {isBrokenOff} from '../../repositories/failure.js'
+import {isResponseAborted} from '../../repositories/failure.js'
 import {AgentRepository, type CommandState} from '../../repositories/guest/agent.js'
 import {checkDeadline, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** Maximum size of a command's input; limit of `input-data` in `POST …/agent/exec`. */
@@ -40,18 +40,18 @@ export class AgentService extends Service {
   private readonly agent = this.pve.repository(AgentRepository)
   private readonly releases = this.pve.service(ReleaseGate)
 
-  ask<Question extends AgentQuestion>(vm: Guest, question: Question): ResultAsync<AgentAnswers[Question], Failure> {
-    return this.on(vm, (now) => this.agent.ask(now, question))
+  query<Question extends AgentQuery>(vm: Guest, question: Question): ResultAsync<AgentReplies[Question], Failure> {
+    return this.on(vm, (now) => this.agent.query(now, question))
   }
 
   /** Succeeds if the agent responds. */
   ping(vm: Guest): ResultAsync<unknown, Failure> {
-    return this.on(vm, (now) => this.agent.order(now, 'ping'))
+    return this.on(vm, (now) => this.agent.sendCommand(now, 'ping'))
   }
 
   /** Starts a shutdown of the guest, without waiting for it. */
   shutdown(vm: Guest): ResultAsync<unknown, Failure> {
-    return this.on(vm, (now) => this.agent.order(now, 'shutdown'))
+    return this.on(vm, (now) => this.agent.sendCommand(now, 'shutdown'))
   }
 
   trim(vm: Guest): ResultAsync<TrimmedPath[], Failure> {
@@ -67,10 +67,12 @@ export class AgentService extends Service {
     return this.isFrozen(vm).andThen((already) =>
       already === frozen
         ? okAsync({changed: false})
-        : this.on(vm, (now) => this.agent.order(now, frozen ? 'fsfreeze-freeze' : 'fsfreeze-thaw')).map((count) => ({
-            changed: true,
-            ...(typeof count === 'number' && {fileSystems: count}),
-          })),
+        : this.on(vm, (now) => this.agent.sendCommand(now, frozen ? 'fsfreeze-freeze' : 'fsfreeze-thaw')).map(
+            (count) => ({
+              changed: true,
+              ...(typeof count === 'number' && {fileSystems: count}),
+            }),
+          ),
     )
   }
 
@@ -87,7 +89,7 @@ export class AgentService extends Service {
       .map((release) => wordsFor(release, request.command))
       .andThen((command) => this.on(vm, (now) => this.agent.start(now, command, input)))
       .orElse((failed) =>
-        isBrokenOff(failed)
+        isResponseAborted(failed)
           ? new ResultAsync(this.explain(vm, request.command[0], failed, waitOptions))
           : errAsync(failed),
       )
@@ -97,7 +99,7 @@ export class AgentService extends Service {
 
   /** Calls the agent on the VM's present node. Failures contain a command that solves the problem. */
   on<T>(vm: Guest, call: (vm: Guest) => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
-    return following(this.cluster, vm, call).mapErr((failed) => withRemedy(failed, vm))
+    return followingMigration(this.cluster, vm, call).mapErr((failed) => withRemedy(failed, vm))
   }
 
   /**

@@ -84,7 +84,7 @@ export class ConsoleService extends Service {
   }
 
   /** Connects the terminal to a console, until one of them ends. */
-  visit(waiting: WaitingConsole, streams: ConsoleStreams, request: ConsoleRequest): ResultAsync<ConsoleEnd, Failure> {
+  attach(waiting: WaitingConsole, streams: ConsoleStreams, request: ConsoleRequest): ResultAsync<ConsoleEnd, Failure> {
     return new ResultAsync(this.runSession(waiting, streams, request))
   }
 

@@ -20,13 +20,13 @@ import {
 import {formatSize} from '../../domain/text/size.js'
 import type {ZonedTime} from '../../domain/time/zone.js'
 import {changeOf} from '../lookup/guests.js'
-import {lookAt, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
+import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {goesOn} from '../operation/wait-options.js'
+import {isTaskStillRunning} from '../operation/wait-options.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 
@@ -74,7 +74,7 @@ export class SnapshotCreateService extends Service {
     const automatic = request.automatic ?? recurs(request.name)
     const description = describeSnapshot(request.description, automatic)
     return snapshotName(request.name, listed, now).asyncAndThen((name) =>
-      lookAt(this.pve, listed).andThen((look) => {
+      readSnapshotState(this.pve, listed).andThen((look) => {
         const {config, guest, status} = look
         const noMemory = request.ram === 'no' ? undefined : memoryObstacle(guest, config, status)
         const ram = request.ram !== 'no' && noMemory === undefined
@@ -120,7 +120,7 @@ export class SnapshotCreateService extends Service {
     if (sent.isErr()) return err(sent.error)
     if (waitOptions.detach === true) return ok({...change, upid: sent.value})
     const task = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (task.isErr() && goesOn(task.error)) return err(task.error)
+    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
     const after = await snapshotsOf(this.pve, guest)
     if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value))
     if (after.isErr()) return err({...after.error, upid: sent.value})
@@ -146,7 +146,7 @@ export class SnapshotCreateService extends Service {
     const {config, guest, set} = look
     const known = templateObstacle(guest, config) ?? nameTaken(guest, set, name) ?? lockObstacle(guest, config)
     if (known !== undefined) return known
-    const possible = await this.snapshots.possible(guest)
+    const possible = await this.snapshots.hasFeature(guest)
     if (possible.isErr()) return possible.error
     if (!possible.value) {
       const rules = await this.pve.repository(StorageRepository).snapshotRules()

@@ -2,15 +2,15 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {snapshotCalled, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
+import {findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {lockObstacle, unlockCommand} from '../../domain/snapshot/limits.js'
 import {decidePruning, type PruneDecision, type PruneRequest} from '../../domain/snapshot/pruning.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {goesOn, type WaitOptions} from '../operation/wait-options.js'
-import {lookAt, snapshotsOf, startGuestTask, type SnapshotState} from './shared.js'
+import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js'
+import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotState} from './shared.js'
 import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
@@ -58,8 +58,11 @@ export class SnapshotDeleteService extends Service {
     names: readonly string[],
     {force, whenMissing}: {readonly force: boolean; readonly whenMissing: WhenMissing},
   ): ResultAsync<Plan<SnapshotDeletion, DeletedSnapshots>, Failure> {
-    return lookAt(this.pve, listed).andThen((look) => {
-      const found = [...new Set(names)].map((name) => ({name, snapshot: snapshotCalled(look.guest, look.set, name)}))
+    return readSnapshotState(this.pve, listed).andThen((look) => {
+      const found = [...new Set(names)].map((name) => ({
+        name,
+        snapshot: findSnapshotByName(look.guest, look.set, name),
+      }))
       const unknown = found.find(({snapshot}) => snapshot.isErr())?.snapshot
       if (whenMissing === 'fail' && unknown?.isErr() === true) return err(unknown.error)
       const remove = found.flatMap(({snapshot}) => (snapshot.isOk() ? [snapshot.value] : []))
@@ -77,7 +80,7 @@ export class SnapshotDeleteService extends Service {
     request: PruneRequest,
     {timeZone, fallbackZone}: {readonly timeZone?: string | undefined; readonly fallbackZone: string},
   ): ResultAsync<Plan<SnapshotPruning, DeletedSnapshots>, Failure> {
-    return lookAt(this.pve, listed).andThen((look) =>
+    return readSnapshotState(this.pve, listed).andThen((look) =>
       ResultAsync.fromSafePromise(this.zoneOf(look.guest.node)).andThen((nodeZone) => {
         const zone = timeZone ?? nodeZone ?? fallbackZone
         const decisions = decidePruning(look.set.snapshots, request, this.serverClock.now(), zone)
@@ -153,8 +156,8 @@ export class SnapshotDeleteService extends Service {
     }
 
     const task = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (task.isErr() && goesOn(task.error)) return err(task.error)
-    const after = await lookAt(this.pve, guest)
+    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
+    const after = await readSnapshotState(this.pve, guest)
     if (after.isErr()) return err(task.isErr() ? task.error : {...after.error, upid: sent.value})
     const left = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
     const lock = after.value.config['lock']

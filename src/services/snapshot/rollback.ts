@@ -1,5 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {
   newerThan,
@@ -9,11 +9,11 @@ import {
   rollbackObstacle,
   templateObstacle,
 } from '../../domain/snapshot/limits.js'
-import {snapshotCalled, type Snapshot} from '../../domain/snapshot/snapshot.js'
+import {findSnapshotByName, type Snapshot} from '../../domain/snapshot/snapshot.js'
 import {changeOf} from '../lookup/guests.js'
-import {checkDeadline, goesOn, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
-import {following} from '../lookup/follow-guest.js'
-import {lookAt, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
+import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {PowerService} from '../guest/power.js'
 import {Service} from '../service.js'
@@ -65,8 +65,8 @@ export class SnapshotRollbackService extends Service {
     name: string,
     start: boolean | undefined,
   ): ResultAsync<Plan<RollbackPreview, RolledBack>, Failure> {
-    return lookAt(this.pve, listed).andThen((look) =>
-      snapshotCalled(look.guest, look.set, name).asyncAndThen(
+    return readSnapshotState(this.pve, listed).andThen((look) =>
+      findSnapshotByName(look.guest, look.set, name).asyncAndThen(
         (snapshot) => new ResultAsync(this.planFor(look, snapshot, start ?? look.status !== 'stopped')),
       ),
     )
@@ -110,7 +110,7 @@ export class SnapshotRollbackService extends Service {
     if (sent.isErr()) return err(sent.error)
     if (waitOptions.detach === true) return ok({...change, upid: sent.value})
     const task = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (task.isErr() && goesOn(task.error)) return err(task.error)
+    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
     if (task.isErr()) return err(await this.afterFailure(plan, task.error))
     const after = await snapshotsOf(this.pve, guest)
     if (after.isErr()) {
@@ -130,7 +130,7 @@ export class SnapshotRollbackService extends Service {
       .map((now) => ({...change, status: now, task: task.value}))
       .mapErr((failed) => ({
         ...failed,
-        message: `${guestLabel(guest)} was rolled back to ${name}, but ${leavesOpen(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
+        message: `${guestLabel(guest)} was rolled back to ${name}, but ${isOutcomeUnknown(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
         details: {...failed.details, rolledBack: true, snapshot: name},
       }))
   }
@@ -181,7 +181,7 @@ export class SnapshotRollbackService extends Service {
 
   /** Adds the state of the guest to a failure: it stays stopped, and may be locked. */
   private async afterFailure({guest, status}: Rollback, failed: Failure): Promise<Failure> {
-    const now = await lookAt(this.pve, guest)
+    const now = await readSnapshotState(this.pve, guest)
     if (now.isErr()) return failed
     const lock = now.value.config['lock']
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
@@ -211,9 +211,9 @@ export class SnapshotRollbackService extends Service {
     const {cluster, guests, power, taskList, tasks, clock: timing} = this
     const what = `${guestLabel(guest)} to be ${run ? 'running' : 'stopped'}`
     for (let quiet = 0; ; quiet++) {
-      const now = await following(cluster, guest, (there) => guests.status(there))
+      const now = await followingMigration(cluster, guest, (there) => guests.status(there))
       reportAnswer(waitOptions, what, now)
-      if (now.isErr() && !leavesOpen(now.error)) return err(now.error)
+      if (now.isErr() && !isOutcomeUnknown(now.error)) return err(now.error)
       if (now.isOk() && (now.value === 'stopped') !== run) return ok(now.value)
       const listed = run ? (await taskList.list(guest.node, {vmid: guest.vmid, source: 'active'})).unwrapOr([]) : []
       const starting = listed.find(({state}) => state === 'running')

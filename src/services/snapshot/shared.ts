@@ -5,7 +5,7 @@ import type {SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import type {GuestChange} from '../lookup/guests.js'
 import {knownTasks, startTask} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -29,10 +29,10 @@ export interface SnapshotState {
  * Reads a guest's configuration, status and snapshots, and follows a migrated guest. Fails with `not-found` if the
  * guest was deleted. Passes on the failures of API requests.
  */
-export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Failure> {
+export function readSnapshotState(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Failure> {
   const guests = pve.repository(GuestRepository)
   const snapshots = pve.repository(SnapshotRepository)
-  return following(pve.repository(Inventory), listed, (guest) =>
+  return followingMigration(pve.repository(Inventory), listed, (guest) =>
     ResultAsync.combine([guests.config(guest), guests.status(guest), snapshots.list(guest)] as const).map(
       ([config, status, set]) => ({guest, config, status, set}),
     ),
@@ -44,7 +44,7 @@ export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Fail
  * on the failures of API requests.
  */
 export function snapshotsOf(pve: Pve, guest: Guest): ResultAsync<SnapshotSet, Failure> {
-  return following(pve.repository(Inventory), guest, (at) => pve.repository(SnapshotRepository).list(at))
+  return followingMigration(pve.repository(Inventory), guest, (at) => pve.repository(SnapshotRepository).list(at))
 }
 
 /**
@@ -60,5 +60,5 @@ export async function startGuestTask(
 ): Promise<Result<string, Failure>> {
   const task = {node: guest.node, vmid: guest.vmid, type: types[guest.type]}
   const known = await knownTasks(pve, task)
-  return startTask(pve, {...task, known}, () => following(pve.repository(Inventory), guest, send), {signal})
+  return startTask(pve, {...task, known}, () => followingMigration(pve.repository(Inventory), guest, send), {signal})
 }

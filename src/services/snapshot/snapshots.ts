@@ -1,12 +1,12 @@
 import {okAsync, ResultAsync, type Result} from 'neverthrow'
-import {CURRENT, snapshotCalled, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
+import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, type Guest} from '../../domain/guest.js'
 import {readConfig, type ConfigValues} from '../../domain/guest-config/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {following} from '../lookup/follow-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** A guest with its snapshots. */
@@ -44,7 +44,7 @@ export class SnapshotService extends Service {
   private readonly snapshots = this.pve.repository(SnapshotRepository)
 
   of(listed: Guest): ResultAsync<GuestSnapshots, Failure> {
-    return following(this.cluster, listed, (guest) => this.snapshots.list(guest).map((set) => ({guest, set})))
+    return followingMigration(this.cluster, listed, (guest) => this.snapshots.list(guest).map((set) => ({guest, set})))
   }
 
   /** Reads the snapshots of several guests, a few at a time on each node. The results have the order of the guests. */
@@ -60,7 +60,7 @@ export class SnapshotService extends Service {
 
   show(listed: Guest, name: string): ResultAsync<SnapshotDetails, Failure> {
     return this.of(listed).andThen(({guest, set}) =>
-      snapshotCalled(guest, set, name).asyncAndThen((snapshot) =>
+      findSnapshotByName(guest, set, name).asyncAndThen((snapshot) =>
         this.config(guest, name).map((config) => ({
           guest,
           snapshot,
@@ -82,7 +82,7 @@ export class SnapshotService extends Service {
         [left, right].map((name) =>
           name === CURRENT
             ? okAsync<unknown, Failure>(name)
-            : snapshotCalled(guest, set, name).asyncMap(async () => name),
+            : findSnapshotByName(guest, set, name).asyncMap(async () => name),
         ),
       ).andThen(() => ResultAsync.combine([this.comparable(guest, left), this.comparable(guest, right)] as const)),
     )

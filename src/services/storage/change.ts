@@ -5,8 +5,8 @@ import {pvesmCommand} from '../../domain/guest/native-command.js'
 import {
   checkNewStorage,
   checkStorageValues,
-  isDefinedSo,
-  isValueSo,
+  matchesDefinition,
+  matchesStorageValue,
   type NewStorage,
   type StorageValues,
 } from '../../domain/storage/new-storage.js'
@@ -18,7 +18,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {StorageRepository, type StorageParameters} from '../../repositories/storage/storages.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
-import {repeatedIfLost} from '../operation/repeat.js'
+import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {StorageService, type StorageReport} from './storages.js'
 
@@ -93,7 +93,7 @@ export class StorageChangeService extends Service {
           ([definitions, resources]) => {
             const {storage, type, values} = checked
             const existing = definitions.find((definition) => definition.storage === storage)
-            if (existing !== undefined && !isDefinedSo(existing, checked)) return err(alreadyThere(existing))
+            if (existing !== undefined && !matchesDefinition(existing, checked)) return err(alreadyThere(existing))
             const changes = existing === undefined
             return membersFrom(values['nodes'], resources)
               .andThen((nodes) => baseProblem(values, definitions).map(() => nodes))
@@ -160,7 +160,7 @@ export class StorageChangeService extends Service {
     const {digest, storage} = definition
     const changes = hasChanges({remove, values}) || Object.keys(secrets.native).length > 0
     const set = (hidden: StorageParameters) =>
-      repeatedIfLost(() =>
+      retryIfLost(() =>
         this.definitions.set(storage, {parameters: {...values, ...hidden}, remove, ...defined({digest})}),
       ).orElse((failed) => {
         // If the response was lost, the configuration shows whether the storage was changed. It does not show secrets.
@@ -189,7 +189,7 @@ export class StorageChangeService extends Service {
           .map((checked) => ({
             definition,
             values: Object.fromEntries(
-              Object.entries(checked).filter(([option, value]) => !isValueSo(definition, option, value)),
+              Object.entries(checked).filter(([option, value]) => !matchesStorageValue(definition, option, value)),
             ),
             remove: remove.filter((option) => isSet(definition, option)),
           })),
@@ -198,11 +198,11 @@ export class StorageChangeService extends Service {
 
   private add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
     return secrets.read().andThen((hidden) =>
-      repeatedIfLost(() => this.definitions.add(storage, type, {...values, ...hidden})).orElse((failed) =>
+      retryIfLost(() => this.definitions.add(storage, type, {...values, ...hidden})).orElse((failed) =>
         // If the response was lost or late, the configuration shows whether the storage was added.
         this.storages
           .find(storage)
-          .andThen((found) => (isDefinedSo(found, {type, values}) ? okAsync(undefined) : errAsync(failed)))
+          .andThen((found) => (matchesDefinition(found, {type, values}) ? okAsync(undefined) : errAsync(failed)))
           .mapErr(() => (type === 'esxi' ? explainEsxiLogin(failed) : failed)),
       ),
     )

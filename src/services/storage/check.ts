@@ -123,12 +123,12 @@ function fits(
     })
   }
 
-  const full = lackOfRoom(state, node, bytes, overcommit)
+  const full = insufficientSpace(state, node, bytes, overcommit)
   return full === undefined ? ok(state) : err(full)
 }
 
 /** `no-capacity` if a new volume does not fit; `overcommit` allows it on a thin storage. */
-export function lackOfRoom(
+export function insufficientSpace(
   {freeBytes: free, storage, type}: StorageState,
   node: string,
   bytes: number,

@@ -12,11 +12,11 @@ import type {Volume} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {following} from '../lookup/follow-guest.js'
-import {definitionOf, placesOf, type Bounds, StorageService} from './storages.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {definitionOf, listableStorages, type Bounds, StorageService} from './storages.js'
 import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
-import {repeatedIfLost} from '../operation/repeat.js'
+import {retryIfLost} from '../operation/repeat.js'
 
 /** A guest that uses a storage. */
 export interface StorageUser extends GuestOnNode {
@@ -122,7 +122,7 @@ export class StorageRemovalService extends Service {
   private remove(storage: string): ResultAsync<void, Failure> {
     const {definitions} = this
     const isGone = () => definitions.list().map((all) => !all.some((definition) => definition.storage === storage))
-    return repeatedIfLost(() => definitions.remove(storage))
+    return retryIfLost(() => definitions.remove(storage))
       .map(() => true)
       .orElse((failed) =>
         isGone()
@@ -142,7 +142,7 @@ export class StorageRemovalService extends Service {
   ): Promise<{readonly volumes: readonly Volume[]; readonly unseen: readonly string[]}> {
     if (!definition.enabled)
       return {volumes: [], unseen: [`storage "${definition.storage}" is disabled, so its contents cannot be listed`]}
-    const places = placesOf([definition], resources)
+    const places = listableStorages([definition], resources)
     const dead = resources.nodes
       .filter(
         ({node, status}) => status === 'offline' && (definition.nodes ?? [node]).includes(node) && !definition.shared,
@@ -169,7 +169,8 @@ export class StorageRemovalService extends Service {
     const done = await fanOut(
       guests,
       (guest) => guestLabel(guest),
-      (guest) => limit.run(guest.node, async () => following(cluster, guest, (there) => devices.settings(there))),
+      (guest) =>
+        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => devices.settings(there))),
       {parallel, signal},
     )
     for (const [index, result] of done.entries()) {

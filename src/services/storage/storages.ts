@@ -146,7 +146,7 @@ export class StorageService extends Service {
   > {
     return ResultAsync.combine([this.find(name), this.cluster.resources(undefined, [name])] as const).andThen(
       ([definition, resources]) => {
-        const places = placesOf([definition], resources, filter.node)
+        const places = listableStorages([definition], resources, filter.node)
         if (!definition.enabled)
           return failAsync('refused', `storage "${name}" is disabled`, {
             hint: `To enable it: homelab proxmox storage enable ${shellWord(name)}`,
@@ -159,7 +159,7 @@ export class StorageService extends Service {
           const volumes = done.flatMap((result, index) =>
             result.ok ? volumeRows(places[index] as StoragePlace, result.value, resources.guests) : [],
           )
-          return okAsync({volumes, failed, offline: placesOffline([definition], resources, filter.node)})
+          return okAsync({volumes, failed, offline: offlineStorages([definition], resources, filter.node)})
         })
       },
     )
@@ -221,7 +221,7 @@ export class StorageService extends Service {
  * Where to list the contents of storages: on each node, or on one node for a shared storage. Disabled storages and offline nodes are left out.
  * @param only restricts the result to a node
  */
-export function placesOf(
+export function listableStorages(
   definitions: readonly StorageDefinition[],
   {nodes, storages}: Pick<ClusterResources, 'nodes' | 'storages'>,
   only?: string,
@@ -243,13 +243,13 @@ export function placesOf(
 }
 
 /** Storages whose contents are missing because their nodes are offline. */
-export function placesOffline(
+export function offlineStorages(
   definitions: readonly StorageDefinition[],
   resources: Pick<ClusterResources, 'nodes' | 'storages'>,
   only?: string,
 ): StoragePlace[] {
   const members = resources.nodes.map(({node}) => node)
-  const seen = placesOf(definitions, resources, only)
+  const seen = listableStorages(definitions, resources, only)
   return definitions
     .filter(({enabled}) => enabled)
     .flatMap((definition) => {

@@ -9,7 +9,7 @@ import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
-import {definitionOf, placesOf, placesOffline, type Bounds, type StoragePlace} from './storages.js'
+import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 import {Service} from '../service.js'
 
 export interface VolumeSum {
@@ -82,7 +82,7 @@ export class StorageUsageService extends Service {
     resources: ClusterResources,
     bounds: Bounds,
   ): Promise<UsageReport> {
-    const places = placesOf(definitions, resources)
+    const places = listableStorages(definitions, resources)
     const [states, listed] = await Promise.all([this.statesOf(places, bounds), this.listed(places, bounds)])
     return {
       storages: listed
@@ -90,7 +90,7 @@ export class StorageUsageService extends Service {
         .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node)),
       guests: guestUsages(listed, resources.guests),
       failed: listed.flatMap(({error}) => error ?? []),
-      offline: placesOffline(definitions, resources),
+      offline: offlineStorages(definitions, resources),
     }
   }
 

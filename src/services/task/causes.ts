@@ -2,11 +2,11 @@ import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {causeOf, type TaskCause} from '../../domain/task/cause.js'
-import {guestOfLine, linesThatMatter, warningsIn, type LogLine} from '../../domain/task/log.js'
+import {guestOfLine, relevantLogLines, warningsIn, type LogLine} from '../../domain/task/log.js'
 import type {TaskReport, TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
-import {meaningOfTaskExit} from '../../repositories/failure-from-request.js'
-import {meaningOf, type Meaning} from '../../repositories/failure-rules.js'
+import {classifyTaskExit} from '../../repositories/failure-from-request.js'
+import {classifyError, type ErrorClassification} from '../../repositories/failure-rules.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
 const LOG_LINES_ON_FAILURE = 10
@@ -30,10 +30,10 @@ export function taskFailure(
   said = report.exitStatus,
 ): Failure {
   const {exitStatus, durationSeconds, upid} = report
-  const exit = meaningOfTaskExit(said)
+  const exit = classifyTaskExit(said)
   const inLog = GENERIC_REASONS.has(exit.details.reason)
-    ? linesThatMatter(log, true)
-        .map(({text}) => meaningOfTaskExit(text))
+    ? relevantLogLines(log, true)
+        .map(({text}) => classifyTaskExit(text))
         .find(({details}) => !GENERIC_REASONS.has(details.reason))
     : undefined
   const {details, hint, kind} = inLog ?? exit
@@ -72,7 +72,7 @@ export function causesOf(
 ): (TaskCause & {readonly line?: number})[] {
   const {upid, node, type: taskType} = task
   const found = new Map<string, TaskCause & {readonly line?: number}>()
-  const add = ({details, hint}: Meaning, vmid: number | undefined, line?: number): void => {
+  const add = ({details, hint}: ErrorClassification, vmid: number | undefined, line?: number): void => {
     const guest = vmid === undefined ? undefined : (guestAt(guests, vmid) ?? {vmid})
     const cause = causeOf({
       reason: details.reason,
@@ -89,14 +89,14 @@ export function causesOf(
   }
 
   const id = /^[1-9]\d{2,8}$/.test(task.id ?? '') ? Number(task.id) : undefined
-  const vmidIn = (meaning: Meaning): number | undefined =>
+  const vmidIn = (meaning: ErrorClassification): number | undefined =>
     typeof meaning.details['vmid'] === 'number' ? meaning.details['vmid'] : undefined
-  const exit = task.state === 'failed' ? meaningOfTaskExit(task.exitStatus ?? '') : undefined
+  const exit = task.state === 'failed' ? classifyTaskExit(task.exitStatus ?? '') : undefined
   if (exit !== undefined && !GENERIC_REASONS.has(exit.details.reason)) add(exit, id ?? vmidIn(exit))
   const vague: (() => void)[] = []
   for (const {line, level, text} of lines) {
     if (level === 'info' || text.startsWith('TASK ERROR: ')) continue
-    const meaning = meaningOf(text)
+    const meaning = classifyError(text)
     if (meaning === undefined) continue
     const notify = (): void => add(meaning, guestOfLine(text) ?? vmidIn(meaning) ?? id, line)
     if (GENERIC_REASONS.has(meaning.details.reason)) vague.push(notify)
@@ -119,5 +119,5 @@ export function guestAt(guests: readonly Guest[], vmid: number): AffectedGuest |
 }
 
 export function kindOfTaskExit(exitStatus: string): FailureKind {
-  return meaningOfTaskExit(exitStatus).kind
+  return classifyTaskExit(exitStatus).kind
 }

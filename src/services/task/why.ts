@@ -3,7 +3,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {TaskCause} from '../../domain/task/cause.js'
-import {linesThatMatter, type LogLine} from '../../domain/task/log.js'
+import {relevantLogLines, type LogLine} from '../../domain/task/log.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {causesOf, guestAt, type AffectedGuest} from './causes.js'
 import {Service} from '../service.js'
@@ -78,7 +78,7 @@ function explanationOf(task: TaskSummary, log: readonly string[], guests: readon
     }
   }
 
-  const lines = linesThatMatter(log, task.state === 'failed')
+  const lines = relevantLogLines(log, task.state === 'failed')
   const causes = causesOf(task, lines, guests)
   const next = causes.find((cause) => cause.next !== undefined)?.next
   return {

@@ -2,8 +2,8 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {patience, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
-import {following} from '../lookup/follow-guest.js'
+import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
@@ -38,7 +38,7 @@ export class TemplateService extends Service {
     }
 
     const {cluster, guests, snapshots} = this
-    return following(cluster, listed, (guest) =>
+    return followingMigration(cluster, listed, (guest) =>
       ResultAsync.combine([guests.config(guest), guests.status(guest), snapshots.list(guest)] as const).map((seen) => ({
         guest,
         seen,
@@ -63,7 +63,7 @@ export class TemplateService extends Service {
     const {node, type, vmid} = guest
     const task = {node, vmid, type: type === 'qemu' ? 'qmtemplate' : 'vztemplate'}
     const known = await knownTasks(this.pve, task)
-    const convert = () => following(cluster, guest, (there) => guests.convertToTemplate(there))
+    const convert = () => followingMigration(cluster, guest, (there) => guests.convertToTemplate(there))
     const sent = await startTask(this.pve, {...task, known}, convert, waitOptions)
     if (sent.isErr()) return err(sent.error)
     // For a container the server returns no UPID, although a task runs.
@@ -87,7 +87,7 @@ export class TemplateService extends Service {
         if (config.isErr()) return config.error.kind === 'unreachable' ? undefined : err(config.error)
         return String(config.value['template'] ?? '0') === '1' ? ok(undefined) : undefined
       },
-      patience(waitOptions, timing, POLL_MS, what),
+      pollingOptions(waitOptions, timing, POLL_MS, what),
     )
   }
 }

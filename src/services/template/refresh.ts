@@ -2,8 +2,8 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestsCalled, type Guest} from '../../domain/guest.js'
-import {carriedOver, notRebuildable} from '../../domain/template/carry-over.js'
+import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
+import {carriedOver, checkRebuildable} from '../../domain/template/carry-over.js'
 import {imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
@@ -154,7 +154,7 @@ export class TemplateRefreshService extends Service {
     const made = await this.maker.make(placed, options)
     if (made.isErr()) return err(made.error)
     const old = {guest, provenance, notes: String(config['description'] ?? '')}
-    const replaced = await this.replacement.succeed(old, made.value, keepOld, options)
+    const replaced = await this.replacement.replace(old, made.value, keepOld, options)
     return replaced.map(({warnings: kept, ...previous}) => {
       for (const text of kept) options.onWarning?.(`${guest.name} on ${guest.node}: ${text}`)
       const {builtAt, image, node, steps, task, vmid, warnings = []} = made.value
@@ -214,7 +214,7 @@ export class TemplateRefreshService extends Service {
       })
     }
 
-    return notRebuildable(config)
+    return checkRebuildable(config)
       .map(() => ({...judged, reason}) as const)
       .mapErr((failed) => ({
         ...failed,
@@ -229,7 +229,7 @@ function choose(guests: readonly Guest[], names: readonly string[]): Result<Gues
   if (names.length === 0) return ok(templates)
   const chosen = new Map<number, Guest>()
   for (const name of names) {
-    const called = guestsCalled(templates, name)
+    const called = findGuestsByName(templates, name)
     if (called.length === 0) {
       return fail('not-found', `VM template "${name}" not found`, {
         hint: 'See: homelab proxmox template list',

@@ -39,7 +39,7 @@ export class TemplateReplacement extends Service {
    * Renames the new template, then the old one, and deletes the old one unless it is still needed. If renaming fails, the new one
    * is removed, and the old one stays unchanged.
    */
-  async succeed(
+  async replace(
     old: OldTemplate,
     made: MadeTemplate,
     keepOld: boolean,

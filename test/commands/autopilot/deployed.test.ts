@@ -4,7 +4,7 @@ import path from 'node:path'
 import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
 
-import {holder} from '../../../src/autopilot/state/holder.js'
+import {processIdentity} from '../../../src/autopilot/state/holder.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
@@ -158,7 +158,10 @@ describe('a deployed autopilot', () => {
 
   it('is not restarted or removed while a job is running', async () => {
     put(`${STATE}/autopilot.db`, '')
-    put('locks', `${holder(process.pid)} backup run-1\n${holder(process.pid).replace(' ', ' 1')} copy killed\n`)
+    put(
+      'locks',
+      `${processIdentity(process.pid)} backup run-1\n${processIdentity(process.pid).replace(' ', ' 1')} copy killed\n`,
+    )
     put('log', '')
     for (const words of [[], ['--remove']]) {
       const {error} = (await deploy(...words, '--timeout', '1ms', '--json')).json()

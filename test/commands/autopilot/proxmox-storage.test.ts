@@ -9,7 +9,7 @@ import {okAsync} from 'neverthrow'
 import type {ListOptions} from '../../../src/autopilot/catalog/destination.js'
 import type {Receipt} from '../../../src/autopilot/catalog/records.js'
 import {guestCapturer} from '../../../src/autopilot/hypervisors/proxmox/capture.js'
-import {isAway} from '../../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../../src/autopilot/settings/run.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {contentsOf, describeDestinationContract, succeeded} from '../../helpers/autopilot/destination-contract.js'
 import {copyDestination, GUEST, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
@@ -256,7 +256,12 @@ describe('guest backups on a simulated Proxmox storage', () => {
           await destination.get(receipt, () => expect.fail('reported as damaged')),
           await destination.delete([receipt]),
         ]
-        expect(results.map((result) => result.isErr() && isAway(result.error))).to.deep.equal([true, true, true, true])
+        expect(results.map((result) => result.isErr() && isUnreachableFailure(result.error))).to.deep.equal([
+          true,
+          true,
+          true,
+          true,
+        ])
       })
     }
   })

@@ -6,7 +6,7 @@ import path from 'node:path'
 import sinon from 'sinon'
 
 import {CredentialFiles} from '../../../src/autopilot/cli/access/credentials.js'
-import {namesOf} from '../../../src/autopilot/cli/serve.js'
+import {reachableHosts} from '../../../src/autopilot/cli/serve.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions, type RunOutcome} from '../../helpers/run-command.js'
@@ -367,7 +367,8 @@ describe('the addresses of the dashboard', () => {
     eth0: [...one('192.168.1.5'), ...one('fd00::5'), ...one('fe80::5')],
     docker0: one('172.17.0.1'),
   } as never
-  const names = (host: string, allowed: readonly string[] = [], from = interfaces) => namesOf(host, allowed, from)
+  const names = (host: string, allowed: readonly string[] = [], from = interfaces) =>
+    reachableHosts(host, allowed, from)
 
   it('work from other devices', () => {
     expect(names('127.0.0.1')).to.deep.equal(['127.0.0.1'])

@@ -4,7 +4,7 @@ import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
 import {BackupRuns} from '../../../src/autopilot/jobs/backup.js'
 import {refreshTargets} from '../../../src/autopilot/jobs/scrub.js'
-import {Examination} from '../../../src/autopilot/monitoring/examination.js'
+import {DoctorMonitor} from '../../../src/autopilot/monitoring/doctor-monitor.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {EVENT_GROUPS, type Message} from '../../../src/autopilot/settings/notification.js'
 import type {Channel} from '../../../src/autopilot/settings/settings.js'
@@ -83,7 +83,7 @@ describe('alerts about a dead node', () => {
     for (let minute = 0; minute < minutes; minute++) {
       await cluster.simulator.advance(MINUTE)
       await autopilot.part(Monitor).check(autopilot.settings.monitoring.services, signal, {repeat: false})
-      if (minute === 0) await autopilot.part(Examination).run()
+      if (minute === 0) await autopilot.part(DoctorMonitor).run()
       await autopilot.part(Outbox).deliver()
     }
 

@@ -3,7 +3,7 @@ import {safeTry} from 'neverthrow'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/catalog/destination.js'
 import type {Async, Payload} from '../../../src/autopilot/catalog/payload.js'
 import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/catalog/records.js'
-import {isAway} from '../../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../../src/autopilot/settings/run.js'
 import type {Failure} from '../../../src/domain/failure.js'
 
 type Awaitable<T> = Promise<T> | T
@@ -202,7 +202,7 @@ export function describeDestinationContract(
       }
       for (const [method, call] of Object.entries(calls)) {
         const failure = await failed(call())
-        expect(isAway(failure), `${method}: ${failure.message}`).to.equal(true)
+        expect(isUnreachableFailure(failure), `${method}: ${failure.message}`).to.equal(true)
       }
 
       await reconnect()

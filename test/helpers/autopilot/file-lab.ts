@@ -7,7 +7,7 @@ import type {Autopilot} from '../../../src/autopilot/autopilot.js'
 import {planPathRestore} from '../../../src/autopilot/browse/chosen-files.js'
 import {findPart} from '../../../src/autopilot/browse/listing.js'
 import type {Async} from '../../../src/autopilot/catalog/payload.js'
-import type {Restored} from '../../../src/autopilot/catalog/restorer.js'
+import type {RestoreResult} from '../../../src/autopilot/catalog/restorer.js'
 import type {Backup} from '../../../src/autopilot/catalog/selection.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
 import {BackupRuns, type ServiceResult} from '../../../src/autopilot/jobs/backup.js'
@@ -94,7 +94,7 @@ export class FileLab {
   }
 
   /** Restores a backup to a folder, or in place if there is none. */
-  restore(id: string, target?: string): Async<Restored> {
+  restore(id: string, target?: string): Async<RestoreResult> {
     const autopilot = this.open()
     const place = target === undefined ? {inPlace: true} : {inPlace: false, target}
     return chooseBackup(autopilot, this.service, {id}).andThen(
@@ -103,7 +103,7 @@ export class FileLab {
   }
 
   /** Undoes the latest restore in place. */
-  undo(): Async<Restored> {
+  undo(): Async<RestoreResult> {
     const autopilot = this.open()
     return autopilot.drivers.source(this.service).lastRestore!().andThen(
       ({backup: from, id, part}) =>

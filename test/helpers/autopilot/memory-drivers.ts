@@ -6,7 +6,7 @@ import type {Captured, CaptureContext, Drivers, Source} from '../../../src/autop
 import type {Component} from '../../../src/autopilot/settings/component.js'
 import {defined} from '../../../src/domain/defined.js'
 import {fail, failure, type Failure, type FailureKind} from '../../../src/domain/failure.js'
-import type {Restored, RestorePlan, RestoreRequest} from '../../../src/autopilot/catalog/restorer.js'
+import type {RestoreResult, RestorePlan, RestoreRequest} from '../../../src/autopilot/catalog/restorer.js'
 
 /** The data of a service. Like a guest, a service without `files` has only a size. */
 export interface Contents {
@@ -219,7 +219,7 @@ export class MemorySource implements Source {
     return okAsync({preview: {}, text: '', warnings: []})
   }
 
-  restore(request: RestoreRequest): Async<Restored> {
+  restore(request: RestoreRequest): Async<RestoreResult> {
     return request
       .open()
       .andThen(readPayload)

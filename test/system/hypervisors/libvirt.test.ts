@@ -106,14 +106,14 @@ describeAsRoot('libvirt', () => {
     it('returns to an internal snapshot if it has only qcow2 disks, and leaves other snapshots alone', async () => {
       defineWithBaseImage()
       host.write(name, 'before')
-      const point = (await done(snapshots().keep(RUNS[0])))!
-      expect(await done(snapshots().keep(RUNS[0]))).to.deep.equal(point)
+      const point = (await done(snapshots().createRollbackPoint(RUNS[0])))!
+      expect(await done(snapshots().createRollbackPoint(RUNS[0]))).to.deep.equal(point)
       host.virsh('snapshot-create-as', name, 'own')
       host.write(name, 'after')
-      expect(await done(snapshots().waysBack())).to.deep.equal([point])
+      expect(await done(snapshots().rollbackPoints())).to.deep.equal([point])
       await done(snapshots().rollBack(point))
       expect([host.read(name), host.virsh('domstate', name)]).to.deep.equal(['before', 'running'])
-      await done(snapshots().forget(point))
+      await done(snapshots().deleteRollbackPoint(point))
       expect(host.virsh('snapshot-list', name, '--name')).to.equal('own')
     })
 
@@ -206,19 +206,19 @@ describeAsRoot('libvirt', () => {
       host.virsh('start', name, '--paused')
       host.write(name, 'first')
       const plain = await backUpWithoutFindings()
-      const older = (await done(snapshots().keep(RUNS[0])))!
+      const older = (await done(snapshots().createRollbackPoint(RUNS[0])))!
       host.write(name, 'second')
-      const newer = (await done(snapshots().keep(RUNS[1])))!
+      const newer = (await done(snapshots().createRollbackPoint(RUNS[1])))!
       host.write(name, 'third')
       const layered = await backUpWithoutFindings()
-      expect(await done(snapshots().waysBack())).to.deep.equal([newer, older])
+      expect(await done(snapshots().rollbackPoints())).to.deep.equal([newer, older])
 
-      await done(snapshots().forget(older))
+      await done(snapshots().deleteRollbackPoint(older))
       await done(domainFiles.freeze!(lab.service, lab.programs))
-      expect((await snapshots().forget(newer))._unsafeUnwrapErr().kind).to.equal('locked')
+      expect((await snapshots().deleteRollbackPoint(newer))._unsafeUnwrapErr().kind).to.equal('locked')
       await done(snapshots().rollBack(newer))
       expect(host.read(name)).to.equal('second')
-      await done(snapshots().forget(newer))
+      await done(snapshots().deleteRollbackPoint(newer))
       expect(fs.readdirSync(folder)).to.deep.equal(['disk.img'])
       await backUpWithoutFindings()
 
@@ -261,7 +261,7 @@ describeAsRoot('libvirt', () => {
 
       host.run('mkdir', tpmStates)
       host.run('mount', '--bind', '/var/lib/libvirt/swtpm', tpmStates)
-      const point = (await done(snapshots().keep(RUNS[0])))!
+      const point = (await done(snapshots().createRollbackPoint(RUNS[0])))!
       host.write(name, 'updated')
       host.virsh('destroy', name)
       for (const file of [nvram, tpm]) fs.writeFileSync(host.inside(file), 'updated')
@@ -272,7 +272,7 @@ describeAsRoot('libvirt', () => {
       lab.programs = new Programs({...process.env, HOME: lab.home, PATH: `${lab.at('bin')}:${host.env.PATH}`})
       await done(snapshots().rollBack(point))
       expect([host.read(name), ...isSaved(nvram, tpm)]).to.deep.equal(['saved', true, true])
-      await done(snapshots().forget(point))
+      await done(snapshots().deleteRollbackPoint(point))
 
       await succeeded(lab.backUp())
       await succeeded(restore())

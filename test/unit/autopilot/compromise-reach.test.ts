@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import type {Receipt} from '../../../src/autopilot/catalog/records.js'
 import {NO_CLUSTER, type ClusterMap} from '../../../src/autopilot/recovery/cluster-map.js'
-import {Reach} from '../../../src/autopilot/recovery/compromise/reach.js'
+import {BypassFinder} from '../../../src/autopilot/recovery/compromise/reach.js'
 import {Locations} from '../../../src/autopilot/recovery/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
@@ -23,7 +23,7 @@ async function bypassOf(repository: string, {cluster, other, sshHost}: Setup = {
     services: [serviceNamed('db', {type: 'generic', ...(sshHost !== undefined && {host: {destination: sshHost}})})],
     copies: [{...copy('vault', repository), isImmutable: true}, ...(other === undefined ? [] : [copy('other', other)])],
   })
-  const reach = await Reach.read(lab.autopilot, new Locations(lab.autopilot, {...NO_CLUSTER, ...cluster}))
+  const reach = await BypassFinder.read(lab.autopilot, new Locations(lab.autopilot, {...NO_CLUSTER, ...cluster}))
   return reach.bypass(lab.target('db@vault'), {id: 'abc'} as Receipt)?.reason
 }
 

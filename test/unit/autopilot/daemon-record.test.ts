@@ -1,14 +1,14 @@
 import {expect} from 'chai'
 
 import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
-import {holder} from '../../../src/autopilot/state/holder.js'
+import {processIdentity} from '../../../src/autopilot/state/holder.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
 /** Above the highest process ID that Linux can assign. */
 const ENDED_PROCESS = 2 ** 22 + 1
 
 describe('the daemon record', () => {
-  const [pid, startTime, bootId] = holder(process.pid).split(' ')
+  const [pid, startTime, bootId] = processIdentity(process.pid).split(' ')
   const staleHolders = {
     'was killed': [ENDED_PROCESS, startTime, bootId],
     'had a process ID that is now reused': [pid, '1', bootId],

@@ -99,7 +99,7 @@ describe('the daemon', () => {
       done.push(`check ${new Date().toISOString().slice(8, 16)}`)
       return name === 'broken' ? fail('unreachable', 'no answer') : ok([])
     },
-    tidy: async ({name}: ServiceSettings) => void tidied.push(name),
+    pruneRollbackPoints: async ({name}: ServiceSettings) => void tidied.push(name),
     choose: () => [service('db')],
     sweep: async () => fail('permission', 'not allowed'),
   })

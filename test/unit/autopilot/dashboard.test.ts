@@ -26,7 +26,7 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {newChannel} from '../../../src/autopilot/channels/kind.js'
 import {ntfy} from '../../../src/autopilot/channels/ntfy.js'
-import type {Reading} from '../../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../../src/autopilot/file/reading.js'
 import {autopilotSchema, keysAt, type RawCommon} from '../../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 import {recordStored} from '../../../src/autopilot/jobs/store.js'
@@ -525,7 +525,7 @@ describe('dashboard', () => {
 
   it('shows many services in little room, one cause once, and finds what somebody looks for', async () => {
     const names = Array.from({length: 60}, (_, at) => `service-${at}`)
-    autopilot.change(newAutopilot({settings: settingsFor(names), state, health, timing: new FakeClock(NOW)}))
+    autopilot.reload(newAutopilot({settings: settingsFor(names), state, health, timing: new FakeClock(NOW)}))
     names.forEach((service, at) => {
       const failed = {state: 'down', problem: 'silent'} as const
       const why =
@@ -548,7 +548,7 @@ describe('dashboard', () => {
     const coming = 'Next: backup at 03:30 · copy to attic at 04:00 · restore test on 1 Mar 2026, 05:00'
     const settings = settingsFor(['db'])
     const copies = [{name: 'attic', schedule: '04:00', services: ['db'], prune: true, backup: settings.backup}]
-    autopilot.change(
+    autopilot.reload(
       newAutopilot({
         settings: {...settings, copies, restoreTests: {...DEFAULTS.restoreTests, schedule: '2026-03-01 05:00'}},
         state,
@@ -561,7 +561,7 @@ describe('dashboard', () => {
       .to.contain('No runs yet')
       .and.contain(coming)
     expect(await read('/messages')).to.contain('homelab autopilot notify phone')
-    autopilot.change(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
+    autopilot.reload(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/')).to.contain('homelab autopilot init')
     expect(await read('/messages')).to.contain('No alerts are sent')
   })
@@ -658,7 +658,7 @@ describe('dashboard', () => {
     }
     const sections = keysAt(autopilotSchema, []).filter((key) => !['global', 'hypervisor_host'].includes(key))
     expect(file).to.have.all.keys(sections)
-    const settings = autopilotSettings(file, [], {file: 'a.yaml', timeZone: 'UTC', env: {}} as Reading)
+    const settings = autopilotSettings(file, [], {file: 'a.yaml', timeZone: 'UTC', env: {}} as ConfigContext)
     app = dashboard(newAutopilot({settings, state, health}), site)
     const page = await read('/configuration')
     expect([...page.matchAll(/<b>(\w+):<\/b>/g)].map(([, key]) => key)).to.have.members(sections)

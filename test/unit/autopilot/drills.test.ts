@@ -39,7 +39,7 @@ describe('drills', () => {
   const options = (answer: ManualStep | 'interrupted') => ({
     parallel: 1,
     signal: new AbortController().signal,
-    ask: async (task: string) => {
+    promptManualStep: async (task: string) => {
       done.push(task)
       clock.advance(120_000)
       return answer === 'interrupted' ? err(failure('interrupted', 'cancelled')) : ok(answer)

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {dueMessage, type Told} from '../../../src/autopilot/channels/due.js'
+import {dueMessage, type LastReceived} from '../../../src/autopilot/channels/due.js'
 import type {NotificationEvent} from '../../../src/autopilot/settings/notification.js'
-import type {Turn} from '../../../src/autopilot/state/messages.js'
+import type {SubjectChange} from '../../../src/autopilot/state/messages.js'
 
 const MINUTE_MS = 60_000
 const RULES = {
@@ -12,9 +12,9 @@ const RULES = {
 
 /** What a channel says whose messages all arrive at once, in each minute in which it says something. */
 function story(events: Readonly<Record<number, [NotificationEvent, string]>>, minutes: number): string[] {
-  const turns: Turn[] = []
+  const turns: SubjectChange[] = []
   const said: string[] = []
-  let told: Told | undefined
+  let told: LastReceived | undefined
   for (let minute = 0; minute <= minutes; minute++) {
     const now = minute * MINUTE_MS
     const [event, text = ''] = events[minute] ?? []

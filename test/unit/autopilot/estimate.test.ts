@@ -1,7 +1,13 @@
 import {expect} from 'chai'
-import {lackText, roomOn} from '../../../src/autopilot/estimate/room.js'
+import {shortageText, storageCapacities} from '../../../src/autopilot/estimate/capacity.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {keptWhenFull, needOf, placesOf, storageUse, type Present} from '../../../src/autopilot/catalog/forecast.js'
+import {
+  positionsAtFullRetention,
+  estimateStorageNeed,
+  schedulePositions,
+  storageUse,
+  type CurrentData,
+} from '../../../src/autopilot/catalog/forecast.js'
 import {recommend} from '../../../src/autopilot/estimate/recommendation.js'
 import type {Retention} from '../../../src/domain/backup/retention.js'
 
@@ -22,12 +28,12 @@ const nights = (...backups: readonly (readonly [sizeBytes: number, addedBytes?: 
 
 describe('estimate of storage', () => {
   it('counts backups of the same day as those of several', () => {
-    expect(placesOf([NOW, NOW + 5, NOW + DAY, NOW + 4 * DAY], DAY)).to.deep.equal([0, 1, 2, 5])
+    expect(schedulePositions([NOW, NOW + 5, NOW + DAY, NOW + 4 * DAY], DAY)).to.deep.equal([0, 1, 2, 5])
   })
 
   it('keeps as many backups as the retention allows', () => {
     const kept = (times: readonly number[], retention: Retention): number[] =>
-      keptWhenFull(times, {intervalMs: DAY, retention, timeZone: 'UTC'})
+      positionsAtFullRetention(times, {intervalMs: DAY, retention, timeZone: 'UTC'})
     expect(kept([NOW], {last: 3})).to.deep.equal([0, 1, 2])
     // They are full already.
     expect(kept([NOW, NOW + 1, NOW + 2], {last: 3})).to.deep.equal([0, 1, 2])
@@ -37,7 +43,7 @@ describe('estimate of storage', () => {
 
   it('adds up the growth and the replaced data that earlier backups have recorded', () => {
     const history = nights([200, 200], [300, 150], [400, 150])
-    const need = needOf(history, undefined, CLOCK)!
+    const need = estimateStorageNeed(history, undefined, CLOCK)!
     const options = {...CLOCK, retention: {last: 4}, timeZone: 'UTC'}
     const times = history.map(({time}) => time)
     expect(need.changes).to.equal('backups')
@@ -49,27 +55,30 @@ describe('estimate of storage', () => {
   })
 
   it('does not expect a single import to happen every night', () => {
-    expect(needOf(nights([10, 10], [9000, 8990]), undefined, CLOCK)).to.include({archiveGrowth: 0, changes: 'assumed'})
-    const later = needOf(nights([10, 10], [9000, 8990], [9000, 0]), undefined, CLOCK)!
+    expect(estimateStorageNeed(nights([10, 10], [9000, 8990]), undefined, CLOCK)).to.include({
+      archiveGrowth: 0,
+      changes: 'assumed',
+    })
+    const later = estimateStorageNeed(nights([10, 10], [9000, 8990], [9000, 0]), undefined, CLOCK)!
     expect([later.chunkGrowth, later.replaced(30)]).to.deep.equal([0, 0])
   })
 
   it('takes the compression from the newest archive, unless it was measured', () => {
     const history = [{time: NOW, sizeBytes: 100, storedBytes: 25}]
-    expect(needOf(history, {sizeBytes: 200}, CLOCK)).to.include({archiveBytes: 50, chunkBytes: 50})
+    expect(estimateStorageNeed(history, {sizeBytes: 200}, CLOCK)).to.include({archiveBytes: 50, chunkBytes: 50})
     const measured = {sizeBytes: 200, ratios: {archive: 0.5, chunks: 0.1}}
-    expect(needOf(history, measured, CLOCK)).to.include({archiveBytes: 100, chunkBytes: 20})
-    expect(needOf([], undefined, CLOCK)).to.equal(undefined)
+    expect(estimateStorageNeed(history, measured, CLOCK)).to.include({archiveBytes: 100, chunkBytes: 20})
+    expect(estimateStorageNeed([], undefined, CLOCK)).to.equal(undefined)
   })
 
   it('uses the modification times of files, unless most files were just copied', () => {
-    const changed = (...daysAgo: readonly number[]): Present => ({
+    const changed = (...daysAgo: readonly number[]): CurrentData => ({
       sizeBytes: daysAgo.length * 10,
       files: daysAgo.map((days) => ({changedAt: NOW - days * DAY, sizeBytes: 10})),
     })
-    const {changes, replaced} = needOf([], changed(0.5, 1.5, 99, 99, 99), CLOCK)!
+    const {changes, replaced} = estimateStorageNeed([], changed(0.5, 1.5, 99, 99, 99), CLOCK)!
     expect([changes, replaced(1), replaced(2), replaced(3)]).to.deep.equal(['times', 10, 20, 20])
-    expect(needOf([], changed(0.1, 0.2, 9), CLOCK)?.changes).to.equal('assumed')
+    expect(estimateStorageNeed([], changed(0.1, 0.2, 9), CLOCK)?.changes).to.equal('assumed')
   })
 
   it('recommends what saves much or fits on the disk', () => {
@@ -119,7 +128,7 @@ describe('the room for backups of guests', () => {
       ...[storage('local', 'a', 50, {shared: false}), storage('local', 'b', 500, {shared: false})],
     ]
     const needs = [need('nas', 'a', 60, 1), need('nas', 'b', 40), need('local', 'a', 45), need('local', 'b', 45)]
-    const rooms = roomOn(storages, [...needs, need('pbs', 'a', 500), need('gone', 'a', 1)])
+    const rooms = storageCapacities(storages, [...needs, need('pbs', 'a', 500), need('gone', 'a', 1)])
     const [nas, local, other, server] = rooms
     expect(nas).to.deep.equal({
       storage: 'nas',
@@ -130,6 +139,6 @@ describe('the room for backups of guests', () => {
     expect(local).to.include({node: 'a', missingBytes: 5 * GIB})
     expect(other).to.deep.include({node: 'b'}).and.not.to.have.property('missingBytes')
     expect(server).to.deep.equal({storage: 'pbs', neededBytes: 2 * GIB, availableBytes: 3 * GIB})
-    expect(lackText(local!)).to.contain('local on a').and.to.contain('(5 GiB short)')
+    expect(shortageText(local!)).to.contain('local on a').and.to.contain('(5 GiB short)')
   })
 })

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {autopilotJsonSchema, autopilotSchema, type RawAutopilot} from '../../../src/autopilot/file/schema.js'
 import {checkFile} from '../../../src/autopilot/file/checks.js'
 import {SERVICES} from '../../../src/autopilot/services/list.js'
-import type {Reading} from '../../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../../src/autopilot/file/reading.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 
 interface Schema {
@@ -84,7 +84,7 @@ function valuesOf(schema: Schema): unknown[] {
 function effectOf(file: unknown): string | undefined {
   const raw = autopilotSchema.safeParse(file)
   if (!raw.success) return undefined
-  const reading = {file: 'a.yaml', timeZone: 'UTC', home: '/root', env: {}, uid: 0} as unknown as Reading
+  const reading = {file: 'a.yaml', timeZone: 'UTC', home: '/root', env: {}, uid: 0} as unknown as ConfigContext
   const settings = autopilotSettings(raw.data as RawAutopilot, [], reading)
   return JSON.stringify([settings, checkFile(file)], (_key, value: unknown) =>
     typeof value === 'function' ? 'function' : value instanceof Set ? [...value] : value,

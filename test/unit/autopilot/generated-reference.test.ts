@@ -11,7 +11,7 @@ import {COMMAND_MS} from '../../../src/autopilot/sources/hooks.js'
 import {dashboard} from '../../../src/autopilot/dashboard/app.js'
 import type {Site} from '../../../src/autopilot/dashboard/site.js'
 import {checkFile} from '../../../src/autopilot/file/checks.js'
-import type {Reading} from '../../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../../src/autopilot/file/reading.js'
 import {autopilotSchema} from '../../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 import {containerSpec} from '../../../src/cli/create/container-options.js'
@@ -213,7 +213,7 @@ describe('the documented defaults', () => {
       parent[names.at(-1)!] = value
     }
 
-    const reading = {file: 'a.yaml', timeZone: 'UTC', home: '/root', env: {}} as unknown as Reading
+    const reading = {file: 'a.yaml', timeZone: 'UTC', home: '/root', env: {}} as unknown as ConfigContext
     return autopilotSettings(autopilotSchema.parse(file), [], reading)
   }
 

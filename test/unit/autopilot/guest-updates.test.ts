@@ -55,34 +55,39 @@ describe('snapshots before updates', () => {
 
   it('are made once for each run, and only if they are wanted', async () => {
     const {did, updates} = setUp()
-    expect((await updates.keep(RUN))._unsafeUnwrap()).to.deep.equal({id: NAME, run: RUN, time: 1000})
+    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrap()).to.deep.equal({id: NAME, run: RUN, time: 1000})
     expect(did).to.deep.equal(['find vmid=101', `create ${NAME} no`])
     const known = setUp([snapshot('other'), snapshot(NAME)])
-    expect((await known.updates.keep(RUN))._unsafeUnwrap()?.time).to.equal(Date.UTC(2026, 0, 1))
+    expect((await known.updates.createRollbackPoint(RUN))._unsafeUnwrap()?.time).to.equal(Date.UTC(2026, 0, 1))
     expect(known.did).to.deep.equal(['find vmid=101'])
     const unwanted = setUp([], false)
-    expect([(await unwanted.updates.keep(RUN))._unsafeUnwrap(), unwanted.did]).to.deep.equal([undefined, []])
+    expect([(await unwanted.updates.createRollbackPoint(RUN))._unsafeUnwrap(), unwanted.did]).to.deep.equal([
+      undefined,
+      [],
+    ])
   })
 
   it('replace one that is incomplete', async () => {
     const {broken, did, updates} = setUp([snapshot(NAME, {snapState: 'prepare'})])
-    await updates.keep(RUN)
+    await updates.createRollbackPoint(RUN)
     expect(did.slice(1)).to.deep.equal([`delete ${NAME} by force`, `create ${NAME} no`])
     broken.set('delete', failure('locked', 'busy'))
-    expect((await updates.keep(RUN))._unsafeUnwrapErr().kind).to.equal('locked')
+    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrapErr().kind).to.equal('locked')
     expect(did.at(-1)).to.equal(`delete ${NAME} by force`)
   })
 
   it('prevent the update if they cannot be made, unless people choose otherwise', async () => {
     const {broken, updates} = setUp()
     broken.set('create', failure('refused', 'full', {hint: 'Free up space'}))
-    const failed = (await updates.keep(RUN))._unsafeUnwrapErr()
+    const failed = (await updates.createRollbackPoint(RUN))._unsafeUnwrapErr()
     expect(failed).to.include({
       message: 'shop was not updated, because its snapshot failed: full',
       hint: 'Free up space',
     })
     broken.set('create', failure('refused', 'no', {hint: 'Use LVM', details: {reason: 'storage-feature'}}))
-    expect((await updates.keep(RUN))._unsafeUnwrapErr().hint).to.contain('Use LVM. To update without a rollback point')
+    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrapErr().hint).to.contain(
+      'Use LVM. To update without a rollback point',
+    )
   })
 
   it('are found again, the newest first, and nothing else is taken for one', async () => {
@@ -91,10 +96,10 @@ describe('snapshots before updates', () => {
       ...[snapshot(`homelab-${older}`), snapshot(NAME, {createdAt: '2026-01-02T00:00:00.000Z'})],
       ...[snapshot('mine'), snapshot('homelab-20260103-030405-abcd', {snapState: 'delete'}), snapshot('homelab-x')],
     ])
-    const ways = (await updates.waysBack())._unsafeUnwrap()
+    const ways = (await updates.rollbackPoints())._unsafeUnwrap()
     expect(ways.map(({run}) => run)).to.deep.equal([RUN, older])
     await updates.rollBack(ways[0]!)
-    await updates.forget(ways[1]!)
+    await updates.deleteRollbackPoint(ways[1]!)
     expect(did.filter((text) => !text.startsWith('find'))).to.deep.equal([
       ...[`return to ${NAME} true`, `delete homelab-${older}`],
     ])

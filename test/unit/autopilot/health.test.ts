@@ -3,7 +3,13 @@ import {daysUntilFull} from '../../../src/autopilot/monitoring/forecast.js'
 import {isExternal} from '../../../src/autopilot/checks/probe.js'
 import {dependencyProblems, type HealthCheck} from '../../../src/autopilot/settings/health-check.js'
 import {monitored, type Monitored} from '../../../src/autopilot/settings/monitored.js'
-import {isOpen, isUndecided, judge, type Health, type Observation} from '../../../src/autopilot/settings/health.js'
+import {
+  isOpen,
+  isUndecided,
+  evaluateHealth,
+  type Health,
+  type Observation,
+} from '../../../src/autopilot/settings/health.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)
@@ -38,7 +44,7 @@ class Checks {
       successThreshold: this.successThreshold,
       inMaintenance: ({name}: Monitored) => this.maintained.has(name),
     }
-    const {changes, health} = judge(observed, this.health, rules, this.#now)
+    const {changes, health} = evaluateHealth(observed, this.health, rules, this.#now)
     for (const one of health) this.health.set(one.name, one)
     this.reported.push(...changes.map(({event, name, text}) => `${name} ${event}: ${text}`))
     return health.map(({cause, state}) => (cause === undefined ? state : `${state} (${cause.name})`)).join(', ')

@@ -43,10 +43,10 @@ describe('updates of hosts', () => {
       const stepsOf = () => steps.map((step, index) => ({run: RUNS[index], ...step}) as ServiceStep)
       const needs = {programs: new Programs({}), state: {stepsOf}, timing: systemClock}
       const updater = (update: ScriptUpdate) => hostUpdater({name: 'wiki'}, update, needs, undefined)
-      const found = (await updater(UPDATE).waysBack())._unsafeUnwrap()
+      const found = (await updater(UPDATE).rollbackPoints())._unsafeUnwrap()
       expect(found.map((one) => one.run)).to.deep.equal(run === undefined ? [] : [run])
       const {undo: _, ...forGood} = UPDATE
-      expect((await updater(forGood).waysBack())._unsafeUnwrap()).to.deep.equal([])
+      expect((await updater(forGood).rollbackPoints())._unsafeUnwrap()).to.deep.equal([])
     })
   }
 })

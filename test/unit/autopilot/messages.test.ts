@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import {Checker} from '../../../src/autopilot/checks/checker.js'
-import {Reports} from '../../../src/autopilot/checks/reports.js'
+import {PushReports} from '../../../src/autopilot/checks/reports.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
-import {addressFor, Heartbeat} from '../../../src/autopilot/daemon/heartbeat.js'
+import {heartbeatUrl, Heartbeat} from '../../../src/autopilot/daemon/heartbeat.js'
 import {ClusterWatch, type ClusterFacts} from '../../../src/autopilot/monitoring/cluster-health.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {EVENT_GROUPS, type Message} from '../../../src/autopilot/settings/notification.js'
@@ -222,7 +222,7 @@ describe('messages', () => {
 
   it('are due when a script is silent, also if its last report came while the clock was ahead', async () => {
     const {autopilot, clock} = await Home.open()
-    const reports = autopilot.part(Reports)
+    const reports = autopilot.part(PushReports)
     clock.advance(1000 * DAY_MS)
     reports.add('db', false)
     clock.advance(-1000 * DAY_MS)
@@ -253,9 +253,9 @@ describe('messages', () => {
   })
 
   it('have a heartbeat in the form of its service', () => {
-    expect(addressFor('https://hc.lan/uuid', true)).to.equal('https://hc.lan/uuid')
-    expect(addressFor('https://hc.lan/uuid', false)).to.equal('https://hc.lan/uuid/fail')
+    expect(heartbeatUrl('https://hc.lan/uuid', true)).to.equal('https://hc.lan/uuid')
+    expect(heartbeatUrl('https://hc.lan/uuid', false)).to.equal('https://hc.lan/uuid/fail')
     const kuma = 'https://kuma.lan/api/push/key?status=up&msg=OK'
-    expect(addressFor(kuma, false)).to.equal('https://kuma.lan/api/push/key?status=down&msg=OK')
+    expect(heartbeatUrl(kuma, false)).to.equal('https://kuma.lan/api/push/key?status=down&msg=OK')
   })
 })

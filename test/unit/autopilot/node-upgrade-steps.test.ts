@@ -42,7 +42,7 @@ class OneNode implements UpgradingNodes {
     this.needsRestart = false
     return ok(undefined)
   }
-  look = async (node: string, withBackups: boolean): Promise<NodeView> => {
+  inspect = async (node: string, withBackups: boolean): Promise<NodeView> => {
     this.did.push(withBackups ? 'look at backups' : 'look')
     return {
       node,

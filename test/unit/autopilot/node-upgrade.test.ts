@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
 import {
   nextUpgradeStep,
-  riskOf,
+  quorumRisk,
   type ClusterView,
   type NodeView,
   type UpgradePhase,
@@ -55,14 +55,15 @@ describe('the next step of a node upgrade', () => {
 })
 
 describe('the risk of a node upgrade', () => {
-  const problem = (cluster: ClusterView, allowQuorumLoss = false) => riskOf('pve1', cluster, {allowQuorumLoss})?.message
+  const problem = (cluster: ClusterView, allowQuorumLoss = false) =>
+    quorumRisk('pve1', cluster, {allowQuorumLoss})?.message
 
   it('is a lost quorum, which only two nodes without HA may have', () => {
     const device = {state: 'Connected', connected: true, votes: 1}
     expect(problem(clusterOf(2))).to.equal('without pve1 the cluster has no quorum: 1 of 2 votes are left')
     expect(problem(clusterOf(2, {device}))).to.equal(undefined)
     expect(problem(clusterOf(3, {votes: new Map([['pve1', 2]])}))).to.contain('2 of 4 votes are left')
-    const hint = (cluster: ClusterView) => riskOf('pve1', cluster, {allowQuorumLoss: false})?.hint
+    const hint = (cluster: ClusterView) => quorumRisk('pve1', cluster, {allowQuorumLoss: false})?.hint
     expect(hint(clusterOf(2))).to.contain('pvecm qdevice setup')
     expect(hint(clusterOf(2, {device: {...device, connected: false}}))).to.match(/^Start the other nodes/)
     expect(hint(clusterOf(3, {votes: new Map([['pve1', 2]])}))).to.match(/^Start the other nodes/)

@@ -22,7 +22,7 @@ describe('upgrades of random clusters', () => {
     const state = new AutopilotState(await memoryDatabase(), () => 0, process.pid)
     const upgrades = new NodeUpgrades(new StubAutopilot({state}), {} as UpgradingNodes)
     state.lock('first', 'the nodes')
-    expect(upgrades.unfinished(['pve1'])._unsafeUnwrapErr().message).to.match(
+    expect(upgrades.checkNoUnfinishedUpgrade(['pve1'])._unsafeUnwrapErr().message).to.match(
       /^a run of the nodes is in progress: first /,
     )
     const run = upgrades.planWith(['pve1'], RULES)

@@ -5,7 +5,7 @@ import {TarListing} from '../../../src/autopilot/programs/tar.js'
 import fs from 'node:fs'
 import {programEnvironment} from '../../../src/autopilot/programs/environment.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {strictly} from '../../../src/autopilot/programs/strict-shell.js'
+import {strictShellArguments} from '../../../src/autopilot/programs/strict-shell.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 describe('programs', () => {
@@ -45,7 +45,7 @@ describe('programs', () => {
 
   it('of users fail if one of them does, wherever it is, but not if they find nothing', async () => {
     const run = async (line: string) =>
-      new Programs(process.env).run({command: 'sh', args: strictly(`${line}\necho end`, undefined)})
+      new Programs(process.env).run({command: 'sh', args: strictShellArguments(`${line}\necho end`, undefined)})
     for (const line of [
       ...['false | cat', 'for db in $(false); do echo; done', 'for db in $(false | grep -v x); do echo; done'],
       ...['dump() { for db in $(false); do echo; done; }; dump', 'for db in a $(false | cat); do echo $db; done | cat'],

@@ -15,7 +15,7 @@ import {countOutput, pipedBytes} from '../../../src/autopilot/programs/stall.js'
 import {drain} from '../../../src/autopilot/programs/streams.js'
 import {Transfers} from '../../../src/autopilot/runs/transfers.js'
 import {transferText, type TransferStatus} from '../../../src/autopilot/settings/transfer.js'
-import {holder} from '../../../src/autopilot/state/holder.js'
+import {processIdentity} from '../../../src/autopilot/state/holder.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 const MIB = 2 ** 20
@@ -32,7 +32,7 @@ describe('progress of transfers', () => {
   })
   afterEach(() => folder.remove())
 
-  function newTransfers(progressFolder = `${folder.path}/progress`, owner = holder(process.pid)): Transfers {
+  function newTransfers(progressFolder = `${folder.path}/progress`, owner = processIdentity(process.pid)): Transfers {
     const onProgress = (statuses: readonly TransferStatus[]) => (shown = statuses)
     const installation = {progressFolder, onProgress, state: {holder: owner}, timing: {now: () => now}}
     return new Transfers({installation: installation as unknown as Installation})
@@ -200,14 +200,14 @@ describe('program_timeout', () => {
   })
 
   it('stops a busy program that has a fixed limit', async () => {
-    expect(await stream(true)).to.include({isLate: true})
+    expect(await stream(true)).to.include({hasTimedOut: true})
   })
 
   it('stops a stream that stalls after some progress', async () => {
     const {ended, process: child} = programs.start({command: 'cat', args: []})
     child.stdout.resume()
     child.stdin.write(Buffer.alloc(MIB))
-    expect(await ended).to.include({isLate: true})
+    expect(await ended).to.include({hasTimedOut: true})
   })
 
   it('accepts the progress that a program reports, which needs no /proc', async () => {

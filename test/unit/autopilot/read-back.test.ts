@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {dailyShare, monthlyReadBack, parseReadBack} from '../../../src/autopilot/catalog/read-back.js'
 import {
-  credited,
+  creditBudget,
   isSelected,
   nextRead,
   type Rotation,
@@ -15,7 +15,7 @@ const PACKS = Array.from({length: 256}, (_, byte) => byte.toString(16).padStart(
 function simulate(days: readonly number[], shareOn: (day: number) => number) {
   let rotation: Rotation | undefined
   return days.map((day) => {
-    rotation = credited(rotation, shareOn(day), day)
+    rotation = creditBudget(rotation, shareOn(day), day)
     const packs: string[] = []
     let checks = 0
     for (let due = nextRead(rotation); due !== undefined; due = nextRead(rotation)) {

@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {breachOf, type Created} from '../../../src/autopilot/restore-tests/inspection.js'
+import {isolationBreach, type CreatedContainer} from '../../../src/autopilot/restore-tests/inspection.js'
 import {
   composeFile,
   isolatedProject,
@@ -103,9 +103,9 @@ describe('isolation of restored containers', () => {
   })
 
   it('a created container is refused if Docker would give it anything of the host', () => {
-    const breach = (host: object, mounts: Created['Mounts'] = []) => {
+    const breach = (host: object, mounts: CreatedContainer['Mounts'] = []) => {
       const HostConfig = {NetworkMode: 'none', IpcMode: 'private', LogConfig: {Type: 'json-file'}, ...host}
-      return breachOf([{Id: '1', Name: '/web', HostConfig, Mounts: mounts}], new Set(['/restored/data']))
+      return isolationBreach([{Id: '1', Name: '/web', HostConfig, Mounts: mounts}], new Set(['/restored/data']))
     }
     expect(breach({CapAdd: ['CAP_CHOWN']}, [{Type: 'bind', Source: '/restored/data'}])).to.equal(undefined)
     expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal('web would mount /run/docker.sock')

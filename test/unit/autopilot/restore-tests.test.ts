@@ -5,7 +5,7 @@ import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result} from 'neverthrow'
 import type {Async} from '../../../src/autopilot/catalog/payload.js'
 import type {FileEntry} from '../../../src/autopilot/catalog/records.js'
-import type {Baseline, RestoreRequest, Sandbox, TestGuest} from '../../../src/autopilot/catalog/restorer.js'
+import type {OriginalGuestFacts, RestoreRequest, Sandbox, TestGuest} from '../../../src/autopilot/catalog/restorer.js'
 import {testHistory} from '../../../src/autopilot/catalog/test-outcome.js'
 import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
@@ -51,7 +51,7 @@ describe('restore tests', () => {
   let inside: (script: string) => Result<string, Failure>
   let replaced: Partial<Pick<Sandbox, 'prepare'> & TestGuest>
   let phases: string[]
-  let original: Baseline
+  let original: OriginalGuestFacts
 
   beforeEach(async () => {
     clock = new FakeClock()

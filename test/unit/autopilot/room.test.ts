@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import sinon from 'sinon'
-import {lackOfRoom} from '../../../src/autopilot/state/backup-folder.js'
+import {lowSpaceProblem} from '../../../src/autopilot/state/backup-folder.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 describe('the room in a backup folder', () => {
@@ -25,18 +25,18 @@ describe('the room in a backup folder', () => {
       folder.write(name, 'x'.repeat(size))
     const newest = [`${folder.path}/a/1`, `${folder.path}/b/2`, `${folder.path}/gone/3`]
     withFree(2200)
-    expect(lackOfRoom(folder.path, newest)).to.equal(undefined)
+    expect(lowSpaceProblem(folder.path, newest)).to.equal(undefined)
     sinon.restore()
     withFree(2199)
-    expect(lackOfRoom(folder.path, newest)).to.contain('almost full')
+    expect(lowSpaceProblem(folder.path, newest)).to.contain('almost full')
   })
 
   it('of a repository has to be a twentieth of its disk', () => {
     withFree(500)
-    expect(lackOfRoom(folder.path, undefined)).to.equal(undefined)
+    expect(lowSpaceProblem(folder.path, undefined)).to.equal(undefined)
     sinon.restore()
     withFree(499)
-    expect(lackOfRoom(folder.path, undefined)).to.contain('almost full')
-    expect(lackOfRoom('/no/such/folder', [])).to.equal(undefined)
+    expect(lowSpaceProblem(folder.path, undefined)).to.contain('almost full')
+    expect(lowSpaceProblem('/no/such/folder', [])).to.equal(undefined)
   })
 })

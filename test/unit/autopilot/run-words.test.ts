@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {BACKUPS} from '../../../src/autopilot/cli/run-words.js'
+import {BACKUPS} from '../../../src/autopilot/cli/run-texts.js'
 import {JobLab} from '../../helpers/autopilot/job-lab.js'
 
 describe('the output of a backup run', () => {

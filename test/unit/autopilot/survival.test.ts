@@ -5,7 +5,7 @@ import path from 'node:path'
 import {ok, okAsync} from 'neverthrow'
 import {variablesOf} from '../../../src/autopilot/file/reading.js'
 import {
-  HERE,
+  THIS_MACHINE,
   HOME,
   hostLocation,
   mountedShare,
@@ -43,7 +43,7 @@ const REPOSITORIES = [
   {repository: 'sftp:backup@attic:/lab', lost: ['attic'], isElsewhere: false},
   {repository: 'rest:https://me:secret@192.168.7.7:8000/', lost: ['192.168.7.7'], isElsewhere: false},
   {repository: 'b2:bucket:lab', lost: [], isElsewhere: true},
-  {repository: '/srv/restic', lost: [HERE], isElsewhere: false},
+  {repository: '/srv/restic', lost: [THIS_MACHINE], isElsewhere: false},
 ]
 
 /** Something that exists, with everything whose loss it does not survive. */
@@ -78,7 +78,7 @@ function arrange(
   }
   const node = die.pick(NODES)
   const disk = onStorage(node)
-  const itself: Thing = {lost: isGuest ? new Set([node, ...disk.lost, HOME]) : at([host ?? HERE])}
+  const itself: Thing = {lost: isGuest ? new Set([node, ...disk.lost, HOME]) : at([host ?? THIS_MACHINE])}
   const backupNode = die.pick(NODES)
   const backup = onStorage(backupNode)
   const volume = `${backup.storage}:backup/vzdump-qemu-100-2026_01_01-00_00_0${name.length % 10}.vma.zst`
@@ -90,7 +90,7 @@ function arrange(
             id: isGuest ? `${volume}${name}` : name,
             place: 'backup',
             time: die.between(1, 1e6),
-            lost: isGuest ? backup.lost : at([HERE]),
+            lost: isGuest ? backup.lost : at([THIS_MACHINE]),
           },
         ]
       : []),
@@ -269,7 +269,7 @@ describe('what is left after a loss', () => {
     }))
     const database = await memoryDatabase()
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, database, connect: async () => ok(pve)})
-    for (const lost of [node, HERE]) {
+    for (const lost of [node, THIS_MACHINE]) {
       const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
       expect(found.map(({isThere}) => isThere)).to.deep.equal([false, false])
     }
@@ -311,7 +311,7 @@ describe('what is left after a loss', () => {
     const copies = [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     for (const target of ['photos', 'photos@usb']) store(autopilot, target)
-    const [left] = (await new Survival(autopilot).after(services, HERE))._unsafeUnwrap()
+    const [left] = (await new Survival(autopilot).after(services, THIS_MACHINE))._unsafeUnwrap()
     expect(left).to.deep.equal({
       service: 'photos',
       state: 'problem',
@@ -334,7 +334,7 @@ describe('what is left after a loss', () => {
       return autopilot
     }
 
-    async function survivor(autopilot: StubAutopilot, lost = HERE) {
+    async function survivor(autopilot: StubAutopilot, lost = THIS_MACHINE) {
       return (await new Survival(autopilot).after(autopilot.settings.services, lost))._unsafeUnwrap()[0]
     }
 
@@ -351,9 +351,9 @@ describe('what is left after a loss', () => {
     ] as const) {
       it(`does not count on a copy on ${disk}`, async () => {
         const autopilot = await withUsbCopy(device, paths && [...paths])
-        for (const lost of [HERE, HOME]) expect(await survivor(autopilot, lost)).to.include({state: 'problem'})
+        for (const lost of [THIS_MACHINE, HOME]) expect(await survivor(autopilot, lost)).to.include({state: 'problem'})
         expect(await new Survival(autopilot).unprotected(autopilot.settings.services)).to.deep.equal([
-          {service: 'photos', lost: HERE},
+          {service: 'photos', lost: THIS_MACHINE},
         ])
       })
     }

@@ -151,7 +151,7 @@ describe('test guests', () => {
       consoles.openGuest.callsFake(() =>
         shown === '' ? errAsync(failure('refused', 'no port')) : okAsync({} as never),
       )
-      consoles.visit.callsFake((_waiting, streams, {signal}) => {
+      consoles.attach.callsFake((_waiting, streams, {signal}) => {
         void streams.write(Buffer.from(shown))
         const end = new Promise((resolve) => signal.addEventListener('abort', resolve))
         return ResultAsync.fromSafePromise(end).map(() => 'detached' as const)

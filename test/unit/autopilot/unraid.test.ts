@@ -4,10 +4,10 @@ import os from 'node:os'
 import path from 'node:path'
 import {arrayProblem, componentsOf} from '../../../src/autopilot/checks/unraid.js'
 import {checkService} from '../../../src/autopilot/file/checks.js'
-import type {Reading} from '../../../src/autopilot/file/reading.js'
+import type {ConfigContext} from '../../../src/autopilot/file/reading.js'
 import type {RawService} from '../../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
-import {sharingFiles} from '../../../src/autopilot/jobs/overlap.js'
+import {servicesSharingFiles} from '../../../src/autopilot/jobs/overlap.js'
 import type {Container} from '../../../src/autopilot/programs/docker/compose-project.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {
@@ -29,7 +29,11 @@ const stateOf = (changes?: StateChanges) => parseServerState(...stateFiles(chang
 const problemsOf = (changes?: StateChanges) => componentsOf(stateOf(changes))?.flatMap(({problem}) => problem ?? [])
 
 function settingsOf(services: readonly RawService[]) {
-  return autopilotSettings({services: [...services]}, [], {file: '', timeZone: 'UTC', env: {}} as unknown as Reading)
+  return autopilotSettings({services: [...services]}, [], {
+    file: '',
+    timeZone: 'UTC',
+    env: {},
+  } as unknown as ConfigContext)
 }
 
 describe('the state of an Unraid server', () => {
@@ -131,7 +135,7 @@ describe('the shares of an Unraid server', () => {
       service('other', '/mnt/user/data', 'root@attic'),
       {name: 'tower', type: 'unraid', host: 'root@tower'},
     ])
-    expect(sharingFiles(services[0]!, services).map(({name}) => name)).to.deep.equal(['pool'])
+    expect(servicesSharingFiles(services[0]!, services).map(({name}) => name)).to.deep.equal(['pool'])
     expect(monitoring.services.map(({dependsOn}) => dependsOn)).to.deep.equal([['tower'], ['tower'], ['tower'], [], []])
   })
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import type {Sighting} from '../../../src/autopilot/settings/update.js'
-import {ageEach} from '../../../src/autopilot/updates/age.js'
+import {applyMinAgeToEach} from '../../../src/autopilot/updates/age.js'
 import {ageImages} from '../../../src/autopilot/updates/image-age.js'
 import {readPackages} from '../../../src/autopilot/updates/package-report.js'
 
@@ -17,7 +17,7 @@ Inst d-security [1] (2-security Debian:12.9/stable [amd64]) [e-security:amd64 ]
 `
     const found = readPackages('apt', report)._unsafeUnwrap()
     const ready = (securityMinAgeMs: number): string[] =>
-      ageEach(found, {...RULE, securityMinAgeMs}).updates.flatMap(({name, state}) => (state ? [] : name))
+      applyMinAgeToEach(found, {...RULE, securityMinAgeMs}).updates.flatMap(({name, state}) => (state ? [] : name))
     expect([ready(0), ready(1)]).to.deep.equal([['b', 'c'], []])
   })
 
@@ -31,14 +31,16 @@ Operation aborted.
 == security
 b.x86_64   2-1   updates
 `
-    const {updates} = ageEach(readPackages('dnf', report)._unsafeUnwrap(), RULE)
+    const {updates} = applyMinAgeToEach(readPackages('dnf', report)._unsafeUnwrap(), RULE)
     expect(updates.map(({state}) => state)).to.deep.equal(['waiting', undefined])
   })
 
   it('keeps counting while a package source cannot be read', () => {
-    const {sightings} = ageEach([{name: 'a', available: '2'}], RULE)
-    expect(ageEach([{name: 'mirror', state: 'out of reach'}], {...RULE, sightings}).sightings).to.deep.equal(sightings)
-    expect(ageEach([], {...RULE, sightings}).sightings).to.deep.equal([])
+    const {sightings} = applyMinAgeToEach([{name: 'a', available: '2'}], RULE)
+    expect(applyMinAgeToEach([{name: 'mirror', state: 'out of reach'}], {...RULE, sightings}).sightings).to.deep.equal(
+      sightings,
+    )
+    expect(applyMinAgeToEach([], {...RULE, sightings}).sightings).to.deep.equal([])
   })
 })
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {updatePreviewText, UPDATES} from '../../../src/autopilot/cli/run-words.js'
+import {updatePreviewText, UPDATES} from '../../../src/autopilot/cli/run-texts.js'
 import {knownBackups} from '../../../src/autopilot/jobs/backups.js'
 import {Updaters} from '../../../src/autopilot/services/updaters.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
@@ -8,7 +8,7 @@ import type {AvailableUpdate, Updater, UpdateSettings, RollbackPoint} from '../.
 import {previewUpdate} from '../../../src/autopilot/update-runs/preview.js'
 import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
 import {UpdateRuns, type UpdateOptions} from '../../../src/autopilot/update-runs/updates.js'
-import {ageTogether} from '../../../src/autopilot/updates/age.js'
+import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
 import {fail, failure} from '../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../helpers/stub-autopilot.js'
@@ -25,14 +25,14 @@ describe('update runs', () => {
   const isMigrated = (): boolean => lab.source().contents === MIGRATED
   const updater: Updater = {
     available: async () => ok(app.version === app.newest ? [] : [{name: 'app', available: String(app.newest)}]),
-    applyAge: async (found, rule) => ok(ageTogether(found, rule)),
+    applyAge: async (found, rule) => ok(applyMinAgeToAll(found, rule)),
     async apply() {
       app.version = app.newest
       if (app.migrates) lab.source().contents = MIGRATED
       return ok({warnings: []})
     },
     probe: async () => ((app.version === 1 ? isMigrated() : app.crashes) ? fail('check-failed', 'it exits') : ok()),
-    async keep(run) {
+    async createRollbackPoint(run) {
       kept.unshift({id: run, run, time: lab.clock.now()})
       return ok(kept[0])
     },
@@ -40,8 +40,8 @@ describe('update runs', () => {
       app.version = 1
       return ok()
     },
-    waysBack: async () => ok(kept),
-    forget: async () => ok(),
+    rollbackPoints: async () => ok(kept),
+    deleteRollbackPoint: async () => ok(),
   }
 
   /** Also stands for a restart. */
@@ -80,7 +80,7 @@ describe('update runs', () => {
     expect(backupRuns()).to.deep.equal([value?.backupRun])
     expect(text).to.contain('backed up first')
     expect(isLocked).to.equal(true)
-    expect(lab.state.free('db').isOk()).to.equal(true)
+    expect(lab.state.checkUnlocked('db').isOk()).to.equal(true)
   })
 
   it('do not update if the backup fails or lacks data', async () => {

@@ -6,8 +6,8 @@ import {failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
 import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
 import {UpdateRuns} from '../../../src/autopilot/update-runs/updates.js'
-import {UPDATES} from '../../../src/autopilot/cli/run-words.js'
-import {ageTogether} from '../../../src/autopilot/updates/age.js'
+import {UPDATES} from '../../../src/autopilot/cli/run-texts.js'
+import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
 import {updatesText} from '../../../src/autopilot/updates/found.js'
 import {interruptedSteps} from '../../../src/autopilot/runs/history.js'
 import type {Alert} from '../../../src/autopilot/channels/alert.js'
@@ -42,8 +42,8 @@ class Shop implements Updater {
 
   available = async () =>
     ok(this.newest === this.version ? [] : [{name: 'shop', installed: `${this.version}`, available: `${this.newest}`}])
-  applyAge = async (found: readonly AvailableUpdate[], rule: AgeRule) => ok(ageTogether(found, rule))
-  keep = async (run: string) => {
+  applyAge = async (found: readonly AvailableUpdate[], rule: AgeRule) => ok(applyMinAgeToAll(found, rule))
+  createRollbackPoint = async (run: string) => {
     const way = {id: `snapshot-${run}`, run, time: this.clock.now(), version: this.version}
     this.kept.unshift(way)
     return ok(way)
@@ -60,8 +60,8 @@ class Shop implements Updater {
     this.done.push(`back to ${this.version}`)
     return ok(undefined)
   }
-  waysBack = async () => ok(this.kept)
-  forget = async ({id}: RollbackPoint) => {
+  rollbackPoints = async () => ok(this.kept)
+  deleteRollbackPoint = async ({id}: RollbackPoint) => {
     this.kept = this.kept.filter((one) => one.id !== id)
     return ok(undefined)
   }
@@ -90,7 +90,7 @@ describe('updates', () => {
     })
       .with(Outbox, {queue: ({event}: Alert) => void told.push(event)})
       .with(Updaters, {of: async () => ok(shop)})
-      .with(Monitor, {look: async () => undefined})
+      .with(Monitor, {checkOnce: async () => undefined})
 
   const run = async (isScheduled = false): Promise<string> => {
     clock.advance(86_400_000)
@@ -254,7 +254,7 @@ describe('updates', () => {
       'the update of shop failed, but the service still works: disk full',
     )
     expect(first).to.have.nested.property('error.hint').that.contains('homelab autopilot rollback shop')
-    shop.keep = async () => ok(undefined) as never
+    shop.createRollbackPoint = async () => ok(undefined) as never
     clock.advance(1000)
     const [second] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
     expect(second).to.have.nested.property('error.hint', 'To try again: homelab autopilot update shop')
@@ -306,16 +306,16 @@ describe('updates', () => {
     await run()
     const [kept] = shop.kept
     clock.advance(kept!.time + 86_400_000 - clock.now())
-    await new UpdateRuns(autopilot).tidy(service)
+    await new UpdateRuns(autopilot).pruneRollbackPoints(service)
     expect(shop.kept).to.deep.equal([kept])
     clock.advance(1)
-    await new UpdateRuns(autopilot).tidy(service)
+    await new UpdateRuns(autopilot).pruneRollbackPoints(service)
     expect(shop.kept).to.deep.equal([])
   })
 
   it('need a service that works', async () => {
     const checks = {name: 'shop', dependsOn: [], checks: []}
-    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {look: async () => 'port 80 is closed'})
+    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})
     const [refused] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
     expect(refused).to.have.nested.property(
       'error.message',

@@ -6,7 +6,7 @@ import {err, ok} from 'neverthrow'
 
 import {
   forgetLogin,
-  keepNodeDefaults,
+  saveNodeDefaults,
   putContext,
   removeContext,
   setCurrentContext,
@@ -88,7 +88,7 @@ describe('changing the configuration', () => {
       {cores: 8, memory: '4GiB'},
       {diskSize: '40GiB', cores: 4},
     ])
-      (await keepNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
+      (await saveNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
     const {contexts} = (await loadConfiguration(environment))._unsafeUnwrap()
     expect(contexts.lab?.nodes).to.deep.equal({pve1: {cores: 4, memoryBytes: 4 * 1024 ** 3, diskBytes: 40 * 1024 ** 3}})
     expect(folder.read()).to.include('# in the cellar')

@@ -3,7 +3,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {keepNodeDefaults} from '../../../src/config/contexts.js'
+import {saveNodeDefaults} from '../../../src/config/contexts.js'
 import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runProcess} from '../../helpers/run-process.js'
@@ -58,7 +58,7 @@ describe('the search for project files', () => {
     const file = folder.write('work/.homelab.json', JSON.stringify({contexts, defaults: {cores: 3}}, undefined, 2))
     const configuration = (await load('work'))._unsafeUnwrap()
     expect(configuration).to.deep.include({contexts: {}, defaults: {cores: 3}})
-    ;(await keepNodeDefaults(folder.environment(), {file, name: 'lab'}, 'pve1', {storage: 'nas'}))._unsafeUnwrap()
+    ;(await saveNodeDefaults(folder.environment(), {file, name: 'lab'}, 'pve1', {storage: 'nas'}))._unsafeUnwrap()
     expect(JSON.parse(folder.read('work/.homelab.json')).contexts.lab.nodes).to.deep.equal({pve1: {storage: 'nas'}})
   })
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {applianceName, appliancesCalled} from '../../../src/domain/file/appliance.js'
+import {applianceName, findAppliances} from '../../../src/domain/file/appliance.js'
 
 const files = (...names: string[]) => names.map((file) => ({file}))
 const DEBIAN_12_2 = 'debian-12-standard_12.2-1_amd64.tar.zst'
@@ -28,25 +28,25 @@ describe('container templates by name', () => {
   ]
   for (const [desired, available, file] of found) {
     it(`${desired} among ${available.length} is ${file}`, () => {
-      expect(appliancesCalled(files(...available), desired)._unsafeUnwrap()).to.deep.equal([{file}])
+      expect(findAppliances(files(...available), desired)._unsafeUnwrap()).to.deep.equal([{file}])
     })
   }
 
   it('gives every copy of the newest', () => {
     const copies = files(DEBIAN_12_2, DEBIAN_12_2)
-    expect(appliancesCalled(copies, 'debian-12')._unsafeUnwrap()).to.have.length(2)
+    expect(findAppliances(copies, 'debian-12')._unsafeUnwrap()).to.have.length(2)
   })
 
   it('does not choose between packages', () => {
-    const failed = appliancesCalled(files(DEBIAN_12_2, TURNKEY), 'debian-12')._unsafeUnwrapErr()
+    const failed = findAppliances(files(DEBIAN_12_2, TURNKEY), 'debian-12')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('ambiguous-name')
     expect(failed.details).to.deep.include({candidates: ['debian-12-standard', 'debian-12-turnkey-core']})
   })
 
   it('takes whole words only', () => {
-    const failed = appliancesCalled(files(DEBIAN_12_2), 'debian-1')._unsafeUnwrapErr()
+    const failed = findAppliances(files(DEBIAN_12_2), 'debian-1')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('not-found')
-    expect(appliancesCalled(files(DEBIAN_12_2), 'debian-12-standart')._unsafeUnwrapErr().hint).to.contain(
+    expect(findAppliances(files(DEBIAN_12_2), 'debian-12-standart')._unsafeUnwrapErr().hint).to.contain(
       '"debian-12-standard"',
     )
   })

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import type {ClusterResources} from '../../../src/domain/cluster/resources.js'
-import {cloneObstacle, type CloneQuestion} from '../../../src/domain/create/clone-check.js'
+import {cloneObstacle, type CloneFacts} from '../../../src/domain/create/clone-check.js'
 import type {Guest} from '../../../src/domain/guest.js'
 
 const storage = (name: string, node: string, more = {}) => ({
@@ -33,7 +33,7 @@ describe('a clone', () => {
   const cases: readonly [
     title: string,
     why: string | undefined,
-    question: Partial<CloneQuestion>,
+    question: Partial<CloneFacts>,
     guest?: Partial<Guest>,
   ][] = [
     ['of a stopped VM', undefined, {}],

@@ -1,6 +1,12 @@
 import {expect} from 'chai'
 
-import {builtUpon, doomedDisks, ownerOf, refusalOf, type DeletionFacts} from '../../../src/domain/device/deletion.js'
+import {
+  linkedCloneVmids,
+  volumesToDelete,
+  ownerOf,
+  refusalOf,
+  type DeletionFacts,
+} from '../../../src/domain/device/deletion.js'
 import type {Guest} from '../../../src/domain/guest.js'
 
 const GIB = 2 ** 30
@@ -32,7 +38,7 @@ describe('deletion', () => {
       memory: '2048',
       cores: 4,
     }
-    expect(doomedDisks(guest, config)).to.deep.equal([
+    expect(volumesToDelete(guest, config)).to.deep.equal([
       {key: 'scsi0', volume: 'local-lvm:vm-101-disk-0', sizeBytes: 32 * GIB},
       {key: 'ide0', volume: 'nas:101/vm-101-cloudinit.qcow2', sizeBytes: 4 * 2 ** 20},
       {key: 'efidisk0', volume: 'local-lvm:vm-101-disk-1', sizeBytes: 4 * 2 ** 20},
@@ -43,7 +49,7 @@ describe('deletion', () => {
       mp0: '/srv,mp=/srv',
       mp1: 'nas:200/vm-200-disk-1.raw,mp=/data',
     }
-    expect(doomedDisks({type: 'lxc', vmid: 200}, container).map(({key}) => key)).to.deep.equal(['rootfs', 'mp1'])
+    expect(volumesToDelete({type: 'lxc', vmid: 200}, container).map(({key}) => key)).to.deep.equal(['rootfs', 'mp1'])
   })
 
   it('finds who is built upon a base', () => {
@@ -53,11 +59,13 @@ describe('deletion', () => {
       'nas:9000/base-9000-disk-1.qcow2/102/vm-102-disk-0.qcow2',
       'nas:103/vm-103-disk-0.qcow2',
     ]
-    expect(builtUpon('nas:9000/base-9000-disk-0.qcow2', names)).to.deep.equal([101])
-    expect(builtUpon('tank:base-9000-disk-0', ['tank:base-9000-disk-0/vm-104-disk-0'])).to.deep.equal([104])
+    expect(linkedCloneVmids('nas:9000/base-9000-disk-0.qcow2', names)).to.deep.equal([101])
+    expect(linkedCloneVmids('tank:base-9000-disk-0', ['tank:base-9000-disk-0/vm-104-disk-0'])).to.deep.equal([104])
     // A linked clone that became a template itself.
     const nested = 'nas:9000/base-9000-disk-0.qcow2/9005/base-9005-disk-0.qcow2'
-    expect(builtUpon(nested, [nested, 'nas:9005/base-9005-disk-0.qcow2/106/vm-106-disk-0.qcow2'])).to.deep.equal([106])
+    expect(linkedCloneVmids(nested, [nested, 'nas:9005/base-9005-disk-0.qcow2/106/vm-106-disk-0.qcow2'])).to.deep.equal(
+      [106],
+    )
   })
 
   const facts: DeletionFacts = {

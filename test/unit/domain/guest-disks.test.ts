@@ -6,7 +6,7 @@ import {
   diskWithVolume,
   freeDiskSlot,
   freeUnused,
-  placeForReassigned,
+  slotForReassignedDisk,
   proxmoxSize,
   readDisk,
   requireDisk,
@@ -128,7 +128,7 @@ describe('disks of guests', () => {
   it('go to a place of the same kind in another guest', () => {
     const receiver = settings({scsi0: 's:v', mp0: 's:w,mp=/data/', unused0: 's:x', efidisk0: 's:y'})
     const place = (guest: Guest, key: string, value: string, desired?: string) =>
-      placeForReassigned(
+      slotForReassignedDisk(
         guest,
         receiver,
         {...readDisk(guest.type, key, value), unused: key.startsWith('unused')},

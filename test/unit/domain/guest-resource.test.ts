@@ -10,7 +10,7 @@ import {parseNet} from '../../../src/domain/resource/guest/nets.js'
 import type {Document} from '../../../src/domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../src/domain/resource/settings.js'
 import type {Pve} from '../../../src/repositories/pve.js'
-import {ApiDescription, ClusterReader} from '../../../src/repositories/resource/reader.js'
+import {ReleaseSchema, ClusterReader} from '../../../src/repositories/resource/reader.js'
 import {guestComparer, readState} from '../../../src/services/resource/guest/read.js'
 import {kindOf} from '../../../src/services/resource/stages.js'
 import {okAsync} from 'neverthrow'
@@ -30,7 +30,7 @@ describe('the file format of guests', () => {
   it('describes configurations recorded on real servers without loss', async () => {
     const lines = fs.readFileSync('test/fixtures/recorded-guest-configs.jsonl', 'utf8').trim().split('\n')
     const odd = JSON.parse(fs.readFileSync('test/fixtures/odd-guests.json', 'utf8')) as {guests: Recorded[]}
-    const api = new ApiDescription('9.2')
+    const api = new ReleaseSchema('9.2')
     for (const {config, type} of [...lines.map((line) => JSON.parse(line) as Recorded), ...odd.guests]) {
       const request = (_method: string, path: string) => okAsync({data: path.endsWith('/config') ? config : {}})
       const reader = new ClusterReader({connection: {request}} as unknown as Pve, api)

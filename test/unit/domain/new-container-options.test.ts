@@ -7,7 +7,7 @@ import {parseNetSpec} from '../../../src/domain/device/net-spec.js'
 import {
   containerBridges,
   containerStorageNeeds,
-  leavesStorageOpen,
+  needsDefaultStorage,
   newContainerOptions,
 } from '../../../src/domain/create/new-container.js'
 import {rootOnlyContainerOptions} from '../../../src/domain/create/root-options.js'
@@ -72,9 +72,9 @@ describe('a container that is made from a file', () => {
       {storage: 'nas', content: 'rootdir', bytes: 2 * GIB},
       {storage: 'nas', content: 'rootdir'},
     ])
-    expect(leavesStorageOpen({setup, creation: {}})).to.equal(true)
+    expect(needsDefaultStorage({setup, creation: {}})).to.equal(true)
     const named = {...nothing, rootDisk: disk('nas:8GiB')}
-    expect(leavesStorageOpen({setup: named, creation: {}})).to.equal(false)
+    expect(needsDefaultStorage({setup: named, creation: {}})).to.equal(false)
   })
 
   it('belongs to root where it takes more than others may', () => {

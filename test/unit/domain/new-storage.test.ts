@@ -1,6 +1,11 @@
 import {expect} from 'chai'
 
-import {checkNewStorage, isDefinedSo, isValueSo, type StorageValues} from '../../../src/domain/storage/new-storage.js'
+import {
+  checkNewStorage,
+  matchesDefinition,
+  matchesStorageValue,
+  type StorageValues,
+} from '../../../src/domain/storage/new-storage.js'
 import type {StorageDefinition} from '../../../src/domain/storage/definition.js'
 import {STORAGE_TYPES, storageTypeOf, type StorageTypeName} from '../../../src/domain/storage/types.js'
 import {optionKind} from '../../../src/simulator/storage/options.js'
@@ -82,10 +87,12 @@ describe('a new storage', () => {
       options: {server: 'nas', export: '/x', path: '/mnt/pve/nas'},
     }
     const values = {server: 'nas', export: '/x', content: 'backup,iso', nodes: 'pve2,pve1'}
-    expect(isDefinedSo(definition, {type: 'nfs', values})).to.equal(true)
+    expect(matchesDefinition(definition, {type: 'nfs', values})).to.equal(true)
     for (const other of [{export: '/y'}, {content: 'iso'}, {nodes: 'pve1'}, {disable: true}, {options: 'soft'}])
-      expect(isDefinedSo(definition, {type: 'nfs', values: {...values, ...other} as StorageValues})).to.equal(false)
-    expect(isDefinedSo(definition, {type: 'cifs', values: {}})).to.equal(false)
+      expect(matchesDefinition(definition, {type: 'nfs', values: {...values, ...other} as StorageValues})).to.equal(
+        false,
+      )
+    expect(matchesDefinition(definition, {type: 'cifs', values: {}})).to.equal(false)
   })
 
   it('has options whose default need not be written', () => {
@@ -114,7 +121,7 @@ describe('a new storage', () => {
       ['nodes', '', true],
       ['nodes', 'pve1', false],
     ] as const)
-      expect(isValueSo(definition, option, value), `${option} ${value}`).to.equal(same)
+      expect(matchesStorageValue(definition, option, value), `${option} ${value}`).to.equal(same)
   })
 })
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {freeShare, likesOf, nameGroup, readable, scoreOf} from '../../../src/domain/placement/score.js'
-import {promisedOn, withPlanned} from '../../../src/domain/placement/planned-guest.js'
+import {freeShare, similarGuestsOf, nameGroup, readable, scoreOf} from '../../../src/domain/placement/score.js'
+import {reservedSpaceOn, withPlanned} from '../../../src/domain/placement/planned-guest.js'
 
 const guest = (vmid: number, name: string, tags: readonly string[] = [], template = false) => ({
   vmid,
@@ -44,10 +44,13 @@ describe('scores of nodes', () => {
     const web1 = guest(1, 'web-1')
     const db = guest(2, 'db', ['blue'])
     const all = [web1, db, guest(3, 'web-3', [], true), guest(4, 'other', ['red'])]
-    expect(likesOf({vmid: 0, name: 'web-9', tags: ['blue']}, all)).to.deep.equal({group: 'web', guests: [web1]})
-    expect(likesOf({vmid: 0, name: 'app-9', tags: ['blue', 'x']}, all)).to.deep.equal({group: 'blue, x', guests: [db]})
-    expect(likesOf({vmid: 1, name: 'web-1'}, all)).to.equal(undefined)
-    expect(likesOf({vmid: 0}, all)).to.equal(undefined)
+    expect(similarGuestsOf({vmid: 0, name: 'web-9', tags: ['blue']}, all)).to.deep.equal({group: 'web', guests: [web1]})
+    expect(similarGuestsOf({vmid: 0, name: 'app-9', tags: ['blue', 'x']}, all)).to.deep.equal({
+      group: 'blue, x',
+      guests: [db],
+    })
+    expect(similarGuestsOf({vmid: 1, name: 'web-1'}, all)).to.equal(undefined)
+    expect(similarGuestsOf({vmid: 0}, all)).to.equal(undefined)
   })
 })
 
@@ -65,7 +68,7 @@ describe('a cluster with a planned guest', () => {
     expect(after.nodes.map(({memoryUsedBytes}) => memoryUsedBytes)).to.deep.equal([8, 5, undefined])
     expect(after.storages.map(({promisedBytes}) => promisedBytes)).to.deep.equal([7, undefined, 2, undefined])
     expect(after.guests.at(-1)).to.include({vmid: -1, name: 'new', node: 'a', status: 'running', memoryBytes: 3})
-    expect(promisedOn('a', after)).to.deep.equal([{storage: 'disks', bytes: 7}])
+    expect(reservedSpaceOn('a', after)).to.deep.equal([{storage: 'disks', bytes: 7}])
     const more = withPlanned(after, {name: 'next', node: 'a', memoryBytes: 1, storages: needs, vmid: 200})
     expect(more.storages.map(({promisedBytes}) => promisedBytes)).to.deep.equal([14, undefined, 4, undefined])
     expect(more.guests.at(-1)).to.include({vmid: 200})

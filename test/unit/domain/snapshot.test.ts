@@ -6,7 +6,7 @@ import {
   oldestFirst,
   readDescription,
   recurs,
-  snapshotCalled,
+  findSnapshotByName,
   snapshotName,
   type Snapshot,
   type SnapshotSet,
@@ -74,8 +74,8 @@ describe('names of snapshots', () => {
   })
 
   it('that are not there are answered with the nearest', () => {
-    expect(snapshotCalled(web, chain('before'), 'befor')._unsafeUnwrapErr().hint).to.contain('"before"')
-    expect(snapshotCalled(web, chain('before'), 'before').isOk()).to.equal(true)
+    expect(findSnapshotByName(web, chain('before'), 'befor')._unsafeUnwrapErr().hint).to.contain('"before"')
+    expect(findSnapshotByName(web, chain('before'), 'before').isOk()).to.equal(true)
   })
 })
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {carriedOver, notRebuildable} from '../../../src/domain/template/carry-over.js'
+import {carriedOver, checkRebuildable} from '../../../src/domain/template/carry-over.js'
 
 const old = {
   agent: '1',
@@ -75,8 +75,8 @@ describe('what a rebuilt template takes over', () => {
   })
 
   it('cannot be told for what no image brings', () => {
-    expect(notRebuildable(old).isOk()).to.equal(true)
-    const reason = (config: object) => notRebuildable({...old, ...config})._unsafeUnwrapErr().details?.['reason']
+    expect(checkRebuildable(old).isOk()).to.equal(true)
+    const reason = (config: object) => checkRebuildable({...old, ...config})._unsafeUnwrapErr().details?.['reason']
     expect(reason({scsi1: 'thin:base-9000-disk-1,size=5G'})).to.equal('more-disks')
     expect(reason({cipassword: '**********'})).to.equal('has-password')
     expect(reason({scsi0: undefined, boot: 'order=net0'})).to.equal('no-boot-disk')

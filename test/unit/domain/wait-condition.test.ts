@@ -1,15 +1,15 @@
 import {expect} from 'chai'
 
-import type {GuestNow} from '../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../../src/domain/guest/now.js'
 import {
   checkConditions,
-  judgeByStatus,
+  checkConditionByStatus,
   parseWaitCondition,
   type WaitCondition,
 } from '../../../src/domain/guest/wait-condition.js'
 
 const condition = (text: string): WaitCondition => parseWaitCondition(text)._unsafeUnwrap()
-const now = (fields: Partial<GuestNow> = {}): GuestNow => ({
+const now = (fields: Partial<CurrentGuestStatus> = {}): CurrentGuestStatus => ({
   status: 'running',
   template: false,
   haManaged: false,
@@ -76,7 +76,8 @@ describe('wait conditions', () => {
   })
 
   it("are judged by the guest's state as far as it goes", () => {
-    const state = (text: string, fields?: Partial<GuestNow>) => judgeByStatus(condition(text), now(fields))?.state
+    const state = (text: string, fields?: Partial<CurrentGuestStatus>) =>
+      checkConditionByStatus(condition(text), now(fields))?.state
     expect(state('running')).to.equal('met')
     expect(state('running', {status: 'paused'})).to.equal('pending')
     expect(state('stopped')).to.equal('pending')
@@ -90,14 +91,15 @@ describe('wait conditions', () => {
   })
 
   it('that need the agent cannot come true without it', () => {
-    const state = (text: string) => judgeByStatus(condition(text), now({agentEnabled: false}))?.state
+    const state = (text: string) => checkConditionByStatus(condition(text), now({agentEnabled: false}))?.state
     for (const text of ['agent', 'cloud-init', 'ip4', 'ip6']) expect(state(text), text).to.equal('impossible')
     // A static address of the configuration may do.
     expect(state('tcp:22')).to.equal(undefined)
   })
 
   it('that need a running guest cannot come true for a template', () => {
-    const state = (text: string) => judgeByStatus(condition(text), now({template: true, status: 'stopped'}))?.state
+    const state = (text: string) =>
+      checkConditionByStatus(condition(text), now({template: true, status: 'stopped'}))?.state
     expect(state('running')).to.equal('impossible')
     expect(state('stopped')).to.equal('met')
     expect(state('lock-free')).to.equal('met')

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {readRequestedDisk, type RequestedDisk} from '../../../src/domain/device/wanted-disk.js'
+import {readRequestedDisk, type RequestedDisk} from '../../../src/domain/device/requested-disk.js'
 import type {Guest} from '../../../src/domain/guest.js'
 
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}

@@ -6,8 +6,8 @@ import {join} from 'node:path'
 
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'
-import {endpointMemoryFile} from '../../../src/proxmox/endpoint-memory-file.js'
-import type {EndpointKnowledge, EndpointMemory} from '../../../src/proxmox/endpoint-memory.js'
+import {endpointCacheFile} from '../../../src/proxmox/endpoint-memory-file.js'
+import type {LearnedEndpoints, EndpointCache} from '../../../src/proxmox/endpoint-memory.js'
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/certificate.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
@@ -16,15 +16,15 @@ import {answer, httpsServer, type Handler, type TestServer} from '../../helpers/
 const SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 
 /** Knowledge kept in the process, and how often it was written. */
-class Memory implements EndpointMemory {
+class Memory implements EndpointCache {
   saves = 0
-  known: EndpointKnowledge | undefined
+  known: LearnedEndpoints | undefined
 
-  load(): EndpointKnowledge | undefined {
+  load(): LearnedEndpoints | undefined {
     return this.known
   }
 
-  save(knowledge: EndpointKnowledge): void {
+  save(knowledge: LearnedEndpoints): void {
     this.saves++
     this.known = structuredClone(knowledge)
   }
@@ -419,17 +419,17 @@ describe('endpoints', () => {
   })
 })
 
-describe('endpointMemoryFile', () => {
+describe('endpointCacheFile', () => {
   let folder: string
   let file: string
-  const knowledge = (fingerprint: string): EndpointKnowledge => ({
+  const knowledge = (fingerprint: string): LearnedEndpoints => ({
     anchor: fingerprint,
     nodes: {pve1: {endpoint: 'https://192.0.2.1:8006', fingerprint}, pve2: {}},
     pins: {'https://pve2.lan:8006': fingerprint},
     failed: {'https://pve3.lan:8006': 1_700_000_000_000},
   })
   const pin = Array.from({length: 32}, () => 'AB').join(':')
-  const memoryFile = () => endpointMemoryFile(file, {isTrusted: () => true, unique: () => 'a'})
+  const memoryFile = () => endpointCacheFile(file, {isTrusted: () => true, unique: () => 'a'})
 
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'homelab-memory-'))

@@ -2,11 +2,11 @@ import {expect} from 'chai'
 
 import {exitCodeOf, type Failure, type FailureKind} from '../../../src/domain/failure.js'
 import {RequestError, type Method, type Problem} from '../../../src/proxmox/request-error.js'
-import {failureFromRequest, meaningOfTaskExit} from '../../../src/repositories/failure-from-request.js'
+import {failureFromRequest, classifyTaskExit} from '../../../src/repositories/failure-from-request.js'
 import {
   isAlreadyRunning,
-  isBrokenOff,
-  isGuestNotThere,
+  isResponseAborted,
+  isGuestNotOnNode,
   isLockTimeout,
   isNotRunning,
   isVmidTaken,
@@ -442,9 +442,9 @@ describe('failureFromRequest', () => {
         kind: 'unreachable',
         message: 'Cannot clone VM 100: node pve1 closed the connection during its response (596 Broken pipe)',
       })
-      expect(isBrokenOff(failed)).to.equal(true)
-      expect(isBrokenOff(refused(596, 'Broken pipe', undefined, 'post', path))).to.equal(true)
-      expect(isBrokenOff(refused(596, 'Connection timed out', undefined, 'get', path))).to.equal(false)
+      expect(isResponseAborted(failed)).to.equal(true)
+      expect(isResponseAborted(refused(596, 'Broken pipe', undefined, 'post', path))).to.equal(true)
+      expect(isResponseAborted(refused(596, 'Connection timed out', undefined, 'get', path))).to.equal(false)
     })
 
     it('knows that a 596 for want of TLS did nothing', () => {
@@ -574,7 +574,7 @@ describe('failureFromRequest', () => {
       const questions = {
         taken: isVmidTaken,
         local: usesLocalStorage,
-        gone: isGuestNotThere,
+        gone: isGuestNotOnNode,
         running: isAlreadyRunning,
         stopped: isNotRunning,
         lockTimeout: isLockTimeout,
@@ -587,7 +587,7 @@ describe('failureFromRequest', () => {
   })
 })
 
-describe('meaningOfTaskExit', () => {
+describe('classifyTaskExit', () => {
   const cases: readonly (readonly [string, FailureKind, string])[] = [
     ['VM is locked (clone)', 'locked', 'guest-locked'],
     ["can't lock file '/var/lock/qemu-server/lock-100.conf' - got timeout", 'locked', 'lock-timeout'],
@@ -663,9 +663,9 @@ describe('meaningOfTaskExit', () => {
   ]
   for (const [text, kind, reason] of cases) {
     it(`takes "${text}" for ${kind} (${reason})`, () => {
-      expect(meaningOfTaskExit(text)).to.have.property('kind', kind)
-      expect(meaningOfTaskExit(text).details.reason).to.equal(reason)
-      expect(meaningOfTaskExit(text).kind).to.equal(kind)
+      expect(classifyTaskExit(text)).to.have.property('kind', kind)
+      expect(classifyTaskExit(text).details.reason).to.equal(reason)
+      expect(classifyTaskExit(text).kind).to.equal(kind)
     })
   }
 })

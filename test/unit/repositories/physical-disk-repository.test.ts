@@ -59,7 +59,7 @@ describe('disks of nodes', () => {
 
   const conditionOf = async (answer: Record<string, unknown>) => {
     const api = proxmoxApi({doRequest: async () => answer})
-    return (await new PhysicalDiskRepository({api}).condition('pve1', '/dev/sda'))._unsafeUnwrap()
+    return (await new PhysicalDiskRepository({api}).smartData('pve1', '/dev/sda'))._unsafeUnwrap()
   }
 
   it('reads temperature and age from attributes, or from a text', async () => {

@@ -72,8 +72,8 @@ function setUp({
     did.push(`${vmid} on ${node}`)
     return sent === 'nothing' ? ok(undefined) : sent === undefined ? ok('ours') : err(sent)
   })
-  submission.earlier.callsFake(async () => earlier)
-  submission.withdraw.callsFake(async (upid) => void did.push(`withdraw ${upid}`))
+  submission.findEarlierTask.callsFake(async () => earlier)
+  submission.cancel.callsFake(async (upid) => void did.push(`withdraw ${upid}`))
   pve.stub(BackupWatch).wait.callsFake(async () => ok({} as never))
   const verification = pve.stub(BackupVerification)
   const made = {volume: 'nas:backup/x'} as never
@@ -81,7 +81,7 @@ function setUp({
     did.push(`adopt ${upid}`)
     return ok(adopted === 'made' ? made : undefined)
   })
-  verification.judge.callsFake(async () => {
+  verification.verifyResult.callsFake(async () => {
     const end = next(judged, count.judged++)
     return end === 'made' ? ok(made) : end === 'moved' ? ok('moved' as const) : err(end)
   })

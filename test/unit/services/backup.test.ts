@@ -155,7 +155,7 @@ describe('whether there is a backup', () => {
       backups.list.callsFake(inTurn<BackupVolume[]>(...lists))
       const judged = await pve
         .service(BackupVerification)
-        .judge(db, nas, new Set([OLD.volume]), {report: report(exitStatus), ...(log && {log})})
+        .verifyResult(db, nas, new Set([OLD.volume]), {report: report(exitStatus), ...(log && {log})})
       const made = judged.match(
         (value) => value,
         ({kind}) => kind,
@@ -172,7 +172,9 @@ describe('whether there is a backup', () => {
     const {cluster, pve} = setUp()
     cluster.resources.callsFake(() => okAsync({nodes: [], guests: [{...db, node: 'b'}], storages: []}))
     const log = ['ERROR: Backup of VM 101 failed - unable to find VM 101']
-    const judged = await pve.service(BackupVerification).judge(db, nas, new Set(), {report: report('job errors'), log})
+    const judged = await pve
+      .service(BackupVerification)
+      .verifyResult(db, nas, new Set(), {report: report('job errors'), log})
     expect(judged._unsafeUnwrap()).to.equal('moved')
   })
 
@@ -185,13 +187,15 @@ describe('whether there is a backup', () => {
     backups.list.callsFake((node) => (node === 'c' ? okAsync([OLD, NEW]) : errAsync(away)))
     const gone = failure('node-offline', 'gone')
     const verification = pve.service(BackupVerification)
-    const found = (await verification.afterSilence(db, nas, new Set([OLD.volume]), UPID, gone))._unsafeUnwrap()
+    const found = (await verification.verifyAfterNodeLoss(db, nas, new Set([OLD.volume]), UPID, gone))._unsafeUnwrap()
     expect(found).to.deep.include({volume: NEW.volume}).and.to.have.property('warnings')
     expect(backups.list.getCalls().map(({args}) => args[0])).to.deep.equal(['a', 'c'])
-    const none = await verification.afterSilence(db, nas, new Set([OLD.volume, NEW.volume]), UPID, gone)
+    const none = await verification.verifyAfterNodeLoss(db, nas, new Set([OLD.volume, NEW.volume]), UPID, gone)
     expect(none._unsafeUnwrapErr()).to.include({kind: 'outcome-unknown', upid: UPID})
     const timedOut = failure('timeout', 'late')
-    expect((await verification.afterSilence(db, nas, new Set(), UPID, timedOut))._unsafeUnwrapErr()).to.equal(timedOut)
+    expect((await verification.verifyAfterNodeLoss(db, nas, new Set(), UPID, timedOut))._unsafeUnwrapErr()).to.equal(
+      timedOut,
+    )
   })
 })
 
@@ -367,7 +371,7 @@ describe('beginning a backup', () => {
     ] as [TaskSummary[], string | undefined, string[]?][]) {
       const {pve, tasks} = setUp()
       tasks.list.callsFake(inTurn(listed))
-      expect(await pve.service(BackupSubmission).earlier(db, task(3).upid, new Set(known))).to.equal(first)
+      expect(await pve.service(BackupSubmission).findEarlierTask(db, task(3).upid, new Set(known))).to.equal(first)
     }
   })
 })
@@ -506,12 +510,12 @@ describe('a second backup of the same guest', () => {
   it('is stopped, and its end awaited', async () => {
     const {pve, tasks} = setUp()
     const submission = pve.service(BackupSubmission)
-    await submission.withdraw('nonsense', db, {deadline: 9})
+    await submission.cancel('nonsense', db, {deadline: 9})
     expect([tasks.stop.callCount, tasks.status.callCount]).to.deep.equal([0, 0])
     tasks.stop.callsFake(() => okAsync(undefined))
     let looks = 0
     tasks.status.callsFake(() => okAsync({running: ++looks < 3, exitStatus: 'stopped', startedAt: new Date(0)}))
-    await submission.withdraw(UPID, db, {deadline: 1e9})
+    await submission.cancel(UPID, db, {deadline: 1e9})
     expect(tasks.stop.firstCall.args[0]).to.include({node: 'a', type: 'vzdump'})
     expect(looks).to.equal(3)
   })

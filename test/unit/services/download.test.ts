@@ -5,7 +5,7 @@ import sinon from 'sinon'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {DownloadRepository} from '../../../src/repositories/storage/files.js'
 import {AccessRepository} from '../../../src/repositories/access/access.js'
-import {FileArrivals} from '../../../src/services/file/arrival.js'
+import {FileTransfers} from '../../../src/services/file/arrival.js'
 import {FileDownloadService, type UrlRequest} from '../../../src/services/file/download.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
@@ -30,9 +30,9 @@ async function plan({facts = {filename: 'a.iso', sizeBytes: 10}, release = '9.2'
   pve.stub(Inventory).resources.callsFake(() => okAsync({nodes, guests: [], storages: [storage]}))
   const downloads = pve.stub(DownloadRepository)
   downloads.facts.callsFake(() => ('kind' in facts ? errAsync(facts) : okAsync(facts as never)))
-  const arrivals = pve.stub(FileArrivals)
-  arrivals.there.callsFake((() => okAsync(there)) as never)
-  arrivals.room.callsFake((async () => ok(undefined)) as never)
+  const arrivals = pve.stub(FileTransfers)
+  arrivals.findExisting.callsFake((() => okAsync(there)) as never)
+  arrivals.checkFreeSpace.callsFake((async () => ok(undefined)) as never)
   const base = {url: ADDRESS, content: 'iso', preview: true, anyCertificate: false} as const
   const planned = await pve.service(FileDownloadService).planUrl({...base, ...request} as UrlRequest)
   const end = planned.match(

@@ -6,15 +6,15 @@ import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {NodeStorageRepository, type Volume} from '../../../src/repositories/storage/node-storages.js'
-import {type Arrival, FileArrivals} from '../../../src/services/file/arrival.js'
-import {choosePlace, nodesOf, unknownPlace, unseenPlaces} from '../../../src/services/file/place.js'
+import {type FileTransfer, FileTransfers} from '../../../src/services/file/arrival.js'
+import {chooseFileStorage, nodesOf, checkNodeAndStorage, unlistableStorages} from '../../../src/services/file/place.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const NO_HURRY = {deadline: 1e9}
 
 describe('whether a file has arrived', () => {
-  const arrival: Arrival = {
+  const arrival: FileTransfer = {
     content: 'iso',
     name: 'x.iso',
     place: {node: 'a', nodes: ['a'], storage: 'nas', shared: false},
@@ -47,7 +47,7 @@ describe('whether a file has arrived', () => {
       pve
         .stub(NodeStorageRepository)
         .volumes.callsFake(() => ('kind' in listed ? errAsync(listed) : okAsync([...listed])))
-      const done = await pve.service(FileArrivals).finish({...arrival, ...more} as Arrival, UPID, NO_HURRY)
+      const done = await pve.service(FileTransfers).finish({...arrival, ...more} as FileTransfer, UPID, NO_HURRY)
       const told = ({details, kind}: Failure) => [
         kind,
         details?.['remains'] === undefined ? details?.['reason'] === 'size-differs' && 'size-differs' : 'remains',
@@ -58,7 +58,7 @@ describe('whether a file has arrived', () => {
 
   it('is not looked for when nobody waits', async () => {
     const pve = new StubPve()
-    const done = await pve.service(FileArrivals).finish(arrival, UPID, {...NO_HURRY, detach: true})
+    const done = await pve.service(FileTransfers).finish(arrival, UPID, {...NO_HURRY, detach: true})
     expect(done._unsafeUnwrap()).to.include({changed: true, upid: UPID, volume: 'nas:iso/x.iso'})
     expect(pve.stub(NodeStorageRepository).volumes.callCount).to.equal(0)
   })
@@ -75,7 +75,9 @@ describe('whether a file has arrived', () => {
         {storage: 'nas', ...(freeBytes !== undefined && {freeBytes})},
       ]
       pve.stub(NodeStorageRepository).list.callsFake(() => okAsync(states as never))
-      expect((await pve.service(FileArrivals).room(arrival.place, 10)).isOk(), String(freeBytes)).to.equal(fits)
+      expect((await pve.service(FileTransfers).checkFreeSpace(arrival.place, 10)).isOk(), String(freeBytes)).to.equal(
+        fits,
+      )
     }
   })
 })
@@ -119,10 +121,10 @@ describe('where a file goes', () => {
     ['to a storage of another node is refused', resources(nas), {node: 'c', storage: 'nas'}, 'refused'],
   ] as const) {
     it(title, () => {
-      const placed = choosePlace('iso', world, wish)
+      const placed = chooseFileStorage('iso', world, wish)
       expect(placed.isOk() ? `${placed.value.storage} ${placed.value.node}` : placed.error.kind).to.equal(result)
       const isUnknown = /unknown (node|storage)|is off is|of another node/.test(title)
-      expect(unknownPlace(world, wish) !== undefined).to.equal(isUnknown)
+      expect(checkNodeAndStorage(world, wish) !== undefined).to.equal(isUnknown)
     })
   }
 
@@ -133,14 +135,14 @@ describe('where a file goes', () => {
   })
 
   it('is unseen only where no other node sees it', () => {
-    expect(unseenPlaces('iso', resources([...nas, ...local], ['a']), {})).to.deep.equal([
+    expect(unlistableStorages('iso', resources([...nas, ...local], ['a']), {})).to.deep.equal([
       {storage: 'local', node: 'a', why: 'node-offline'},
     ])
     const dead = [storage('local', 'b', {available: false})]
-    expect(unseenPlaces('iso', resources(dead), {})).to.deep.equal([
+    expect(unlistableStorages('iso', resources(dead), {})).to.deep.equal([
       {storage: 'local', node: 'b', why: 'not-available'},
     ])
-    expect(unseenPlaces('iso', resources(dead), {node: 'a'})).to.deep.equal([])
-    expect(unseenPlaces('vztmpl', resources(dead), {})).to.deep.equal([])
+    expect(unlistableStorages('iso', resources(dead), {node: 'a'})).to.deep.equal([])
+    expect(unlistableStorages('vztmpl', resources(dead), {})).to.deep.equal([])
   })
 })

@@ -3,7 +3,7 @@ import {errAsync, okAsync} from 'neverthrow'
 
 import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
-import {following} from '../../../src/services/lookup/follow-guest.js'
+import {followingMigration} from '../../../src/services/lookup/follow-guest.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
@@ -18,7 +18,7 @@ describe('a guest that is no longer on its node', () => {
     cluster.resources.callsFake(show(listed))
     cluster.current.callsFake(show(live))
     const nodes: string[] = []
-    const result = await following(cluster, web, ({node}) => {
+    const result = await followingMigration(cluster, web, ({node}) => {
       nodes.push(node)
       return node === 'a' ? errAsync(gone) : okAsync(node)
     })

@@ -273,7 +273,7 @@ describe('what a failed move means', () => {
     it(title, async () => {
       const {guestList, watch} = world(options as never)
       if ('status' in options) guestList.status.callsFake(() => okAsync(options.status))
-      const judged = await watch.judge(error, vm, ran)
+      const judged = await watch.classifyFailure(error, vm, ran)
       expect([judged.failure.kind, judged.node]).to.deep.equal([kind, node])
     })
   }

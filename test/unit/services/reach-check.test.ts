@@ -125,7 +125,7 @@ describe('what nodes have for new guests', () => {
   it('misses a snippet only where this login would see it', async () => {
     const {access, check, storages} = setUp({})
     storages.volumes.returns(okAsync([]))
-    const lack = () => check.lack('a', {bridges: [], devices: [], snippets: ['local:snippets/web.yml']})
+    const lack = () => check.unmetRequirement('a', {bridges: [], devices: [], snippets: ['local:snippets/web.yml']})
     access.permissions.returns(okAsync({'/storage/local': {'Datastore.Audit': 1}}))
     expect(await lack()).to.equal(undefined)
     access.permissions.returns(okAsync({'/storage/local': {'Datastore.Allocate': 1}}))

@@ -5,7 +5,7 @@ import {proxmoxApi} from 'proxmox-api'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {TaskSummary} from '../../../src/domain/task/task.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
-import {findLostTask, repeatedIfLocked, repeatedIfLost, startTask} from '../../../src/services/operation/repeat.js'
+import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../src/services/operation/repeat.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
@@ -23,19 +23,19 @@ describe('what is done again', () => {
 
   it('is a request whose answer was lost, once; a refusal of the second says nothing of the first', async () => {
     const second = answering(errAsync(lost), okAsync('done'))
-    expect((await repeatedIfLost(second.send))._unsafeUnwrap()).to.equal('done')
+    expect((await retryIfLost(second.send))._unsafeUnwrap()).to.equal('done')
     const refused = answering(errAsync(lost), errAsync(failure('digest-changed', 'changed')))
-    expect((await repeatedIfLost(refused.send))._unsafeUnwrapErr()).to.equal(lost)
+    expect((await retryIfLost(refused.send))._unsafeUnwrapErr()).to.equal(lost)
     const clear = answering(errAsync(failure('permission', 'no')))
-    expect((await repeatedIfLost(clear.send)).isErr()).to.equal(true)
+    expect((await retryIfLost(clear.send)).isErr()).to.equal(true)
     expect([second.requested(), refused.requested(), clear.requested()]).to.deep.equal([2, 2, 1])
   })
 
   it('is a task that got no lock, unless something was done before', async () => {
     const second = answering(errAsync(locked), okAsync('done'))
-    expect((await repeatedIfLocked(second.send))._unsafeUnwrap()).to.equal('done')
+    expect((await retryIfLocked(second.send))._unsafeUnwrap()).to.equal('done')
     const half = answering(errAsync({...locked, details: {...locked.details, done: true}}))
-    expect((await repeatedIfLocked(half.send)).isErr()).to.equal(true)
+    expect((await retryIfLocked(half.send)).isErr()).to.equal(true)
     expect(half.requested()).to.equal(1)
   })
 })

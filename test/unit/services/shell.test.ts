@@ -133,7 +133,7 @@ describe('sitting at a console', () => {
     const signal = aborted === true ? AbortSignal.abort() : new AbortController().signal
     const ended = await pve
       .service(ConsoleService)
-      .visit({...waiting, user}, streams, {escape: LEAVE, lingerMs: 500, signal})
+      .attach({...waiting, user}, streams, {escape: LEAVE, lingerMs: 500, signal})
     return {...seen, clock, end: ended.isOk() ? ended.value : ended.error.kind}
   }
 

@@ -53,7 +53,7 @@ function setUp({exitStatus = 'OK', lists, lock, parents = [], sent}: Course) {
       ...(parent !== undefined && {parent}),
     })
   })
-  snapshots.possible.callsFake(() => okAsync(true))
+  snapshots.hasFeature.callsFake(() => okAsync(true))
   snapshots.config.callsFake(() => okAsync({}))
   pve.stub(NodeStorageRepository).list.callsFake(() => okAsync([]))
   pve.stub(StorageRepository).snapshotRules.callsFake(() => okAsync(new Map()))

@@ -2,19 +2,25 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 
 import type {Guest} from '../../../src/domain/guest.js'
-import type {GuestNow, HistorySpan, UsagePoint} from '../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../../src/domain/guest/now.js'
 import {StatsService} from '../../../src/services/guest/stats.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}
-const RUNNING: GuestNow = {status: 'running', template: false, haManaged: false, agentEnabled: true, cpuUsage: 0.5}
+const RUNNING: CurrentGuestStatus = {
+  status: 'running',
+  template: false,
+  haManaged: false,
+  agentEnabled: true,
+  cpuUsage: 0.5,
+}
 const at = (minute: number, fields: Omit<UsagePoint, 'time'> = {}): UsagePoint => ({
   time: new Date(Date.UTC(2026, 0, 2, 3, minute)).toISOString(),
   ...fields,
 })
 
-function serviceFor(now: GuestNow, points: readonly UsagePoint[]) {
+function serviceFor(now: CurrentGuestStatus, points: readonly UsagePoint[]) {
   const spans: HistorySpan[] = []
   const monitor = {
     current: () => okAsync(now),

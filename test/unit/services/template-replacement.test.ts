@@ -59,7 +59,7 @@ async function replace({keepOld = false, names = {}, needed, removal, unnamed = 
   })
   const done = await pve
     .service(TemplateReplacement)
-    .succeed({guest: {...old, tags: []}, provenance, notes: ''}, made, keepOld, {deadline: 9})
+    .replace({guest: {...old, tags: []}, provenance, notes: ''}, made, keepOld, {deadline: 9})
   const end = done.match(
     ({deleted, warnings}) => `${deleted ? 'deleted' : 'kept'}${warnings.length > 0 ? ' with a warning' : ''}`,
     ({kind}) => kind,

@@ -6,7 +6,7 @@ import {AccessRepository} from '../../../src/repositories/access/access.js'
 import {NodeRepository} from '../../../src/repositories/node/nodes.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {VolumeFileRepository} from '../../../src/repositories/storage/files.js'
-import {FileArrivals} from '../../../src/services/file/arrival.js'
+import {FileTransfers} from '../../../src/services/file/arrival.js'
 import {FileUploadService, type UploadRequest} from '../../../src/services/file/upload.js'
 import type {ApplyOptions} from '../../../src/services/operation/plan.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
@@ -60,7 +60,7 @@ async function upload(course: Course): Promise<string> {
   const storages = [{storage: 'x', node: request?.node ?? 'a', available: true, shared: false, content: ['iso']}]
   pve.stub(Inventory).resources.callsFake(() => okAsync({nodes, guests: [], storages}))
   const files = pve.stub(VolumeFileRepository)
-  files.entrances.callsFake(() => okAsync(entrances as never))
+  files.uploadEndpoints.callsFake(() => okAsync(entrances as never))
   const through: string[] = []
   files.upload.callsFake((file, {onSent} = {}) => {
     for (const [ms, bytes] of course.pieces ?? []) {
@@ -72,9 +72,9 @@ async function upload(course: Course): Promise<string> {
     const end = sent[Math.min(tries++, sent.length - 1)]!
     return end === 'task' ? okAsync(UPID) : errAsync(end)
   })
-  const arrivals = pve.stub(FileArrivals)
-  arrivals.there.callsFake((() => okAsync(there[Math.min(looks++, there.length - 1)])) as never)
-  arrivals.room.callsFake((async () => (full === undefined ? ok({totalBytes: 100}) : err(full))) as never)
+  const arrivals = pve.stub(FileTransfers)
+  arrivals.findExisting.callsFake((() => okAsync(there[Math.min(looks++, there.length - 1)])) as never)
+  arrivals.checkFreeSpace.callsFake((async () => (full === undefined ? ok({totalBytes: 100}) : err(full))) as never)
   arrivals.finish.callsFake((async (_arrival: unknown, upid: string) =>
     ok({volume: volume.volume, task: {upid}})) as never)
   pve.stub(NodeRepository).rootSpace.callsFake(() => (root === undefined ? errAsync(no) : okAsync(root as never)))

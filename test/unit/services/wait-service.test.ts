@@ -3,7 +3,7 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {GuestAddress} from '../../../src/domain/guest/address.js'
-import type {GuestNow} from '../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../../src/domain/guest/now.js'
 import {parseWaitCondition} from '../../../src/domain/guest/wait-condition.js'
 import type {NetworkProbe, ProbeResult} from '../../../src/domain/guest/network-probe.js'
 import type {WaitOptions} from '../../../src/services/operation/wait-options.js'
@@ -16,21 +16,21 @@ import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 
 const MINUTE = 60_000
 const vm = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1'} as const
-const RUNNING: GuestNow = {
+const RUNNING: CurrentGuestStatus = {
   status: 'running',
   template: false,
   haManaged: false,
   agentEnabled: true,
   uptimeSeconds: 1000,
 }
-const STOPPED: GuestNow = {...RUNNING, status: 'stopped', uptimeSeconds: 0}
+const STOPPED: CurrentGuestStatus = {...RUNNING, status: 'stopped', uptimeSeconds: 0}
 const gone = failure('not-found', "Configuration file 'nodes/pve1/qemu-server/101.conf' does not exist")
 const silent = failure('conflict', 'QEMU guest agent is not running', {details: {reason: 'agent-not-answering'}})
 const ADDRESS = {address: '192.0.2.5', family: 4, source: 'agent'} as const
 
 /** A guest by rounds: each answer is given once, the last one for ever. */
 interface Story {
-  readonly states: readonly (Failure | GuestNow)[]
+  readonly states: readonly (Failure | CurrentGuestStatus)[]
   readonly pings?: readonly (Failure | true)[]
   readonly addresses?: readonly (Failure | readonly GuestAddress[])[]
   readonly cloudInit?: readonly (Failure | string)[]
@@ -276,7 +276,7 @@ describe('WaitService', () => {
   })
 
   it('refuses before a start what cannot come true after it', async () => {
-    const check = (states: readonly GuestNow[], text: string) =>
+    const check = (states: readonly CurrentGuestStatus[], text: string) =>
       notify({states}).service.check(vm, {conditions: [parseWaitCondition(text)._unsafeUnwrap()], any: false})
     expect((await check([STOPPED], 'agent')).isOk()).to.equal(true)
     const failed = (await check([{...STOPPED, agentEnabled: false}], 'agent'))._unsafeUnwrapErr()

@@ -2,9 +2,9 @@ import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Hold} from '../records.js'
 import {type Comparison, type IndexedBackup, isGone, type Loss} from './compare.js'
 import {shortHash} from './paths.js'
-import type {Selection} from './selection.js'
+import type {RowSelection} from './selection.js'
 import {tallyTrees} from './trees.js'
-import {holdOn} from './wording.js'
+import {holdOf} from './wording.js'
 
 /** Limits the baselines per service, because each one keeps a full extra backup at every destination. */
 const MAX_BASELINES = 2
@@ -66,12 +66,12 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
     latest === undefined || uncovered === undefined || mayBeSlowLoss(latest.earlier, uncovered, MIN_EDITS - editStreak)
   const hasSlot = kept.length < MAX_BASELINES || young.length === 0
   if (previous !== undefined && isNeeded && hasSlot && !kept.some(({run}) => run === previous.run)) {
-    kept.push({...holdOn(previous), lost: latest?.losses.length ?? 0, grewAt: now})
+    kept.push({...holdOf(previous), lost: latest?.losses.length ?? 0, grewAt: now})
   }
 
   const newEdits = (edits?.take(MAX_REMEMBERED_EDITS) ?? []).map(({file}) => shortHash(file.path))
   return {
-    baselines: kept.map((baseline) => holdOn(baseline)),
+    baselines: kept.map((baseline) => holdOf(baseline)),
     progress: kept.map(({run, lost, grewAt}) => ({run, lost, grewAt})),
     edited: [...newEdits, ...edited].slice(0, MAX_REMEMBERED_EDITS),
     editStreak: editCount > 0 || latest === undefined ? editStreak + editCount : 0,
@@ -92,14 +92,14 @@ export function continuedBaseline(
   const lost = measured ?? before.lost
   const grewAt = lost > before.lost ? now : before.grewAt
   const isOver = measured === 0 || now - grewAt > MAX_PAUSE_MS || now - baseline.time > MAX_AGE_MS
-  return isOver ? undefined : {...holdOn(baseline), lost, grewAt}
+  return isOver ? undefined : {...holdOf(baseline), lost, grewAt}
 }
 
 /**
  * True if a directory is losing about 1% of its files per backup, which would add up to a large loss before a baseline
  * expires.
  */
-function mayBeSlowLoss(previous: IndexedBackup, losses: Selection<Loss>, minEdits: number): boolean {
+function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false
   return tallyTrees(previous.files.values(), losses, new Set()).some(({total, lost, gone}) => {
     if (lost === 0 || lost * 100 < total) return false

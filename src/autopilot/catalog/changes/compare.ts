@@ -1,7 +1,7 @@
 import type {FileEntry, Hold} from '../records.js'
 import type {FileTable} from './file-table.js'
 import {nameOf, withoutSuffix} from './paths.js'
-import type {Selection} from './selection.js'
+import type {RowSelection} from './selection.js'
 
 /** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
 const TRUNCATED_SHARE = 0.25
@@ -27,9 +27,9 @@ export interface Loss {
 
 export interface Comparison {
   readonly earlier: IndexedBackup
-  readonly losses: Selection<Loss>
+  readonly losses: RowSelection<Loss>
   /** Files with a new path or new contents. */
-  readonly arrivals: Selection<FileEntry>
+  readonly arrivals: RowSelection<FileEntry>
 }
 
 /**
@@ -84,10 +84,10 @@ export function compare(
 }
 
 function withoutMoved(
-  departures: Selection<FileEntry>,
-  arrivals: Selection<FileEntry>,
+  departures: RowSelection<FileEntry>,
+  arrivals: RowSelection<FileEntry>,
   earlier: IndexedBackup,
-): Selection<FileEntry> {
+): RowSelection<FileEntry> {
   if (departures.length === 0 || arrivals.length === 0) return departures
   const useChecksums = [departures, arrivals].every((files) => files.every((file) => file.sha256 !== undefined))
   // A rename counts as a move only if the extension stays the same. People keep the extension, whereas ransomware
@@ -117,7 +117,7 @@ function withoutMoved(
 }
 
 /** Returns a Bloom filter for the keys of these files. About one in eight other keys is a false positive. */
-function bloomFilter(files: Selection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
+function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
   function slotOf(key: string): number {
     let hash = 0

@@ -3,7 +3,7 @@ import type {Component} from '../../settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
 import {type Comparison, hasContents} from './compare.js'
 import {isWithinAny} from './paths.js'
-import {holdOn, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchanged} from './wording.js'
+import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
 
 export interface ComponentContext {
   readonly service: string
@@ -59,7 +59,7 @@ export function inspectComponents(context: ComponentContext): FindingDraft[] {
   const missing = (previous?.components ?? [])
     .filter(({name}) => !components.some((component) => component.name === name) && !isReported(name))
     .flatMap((component) => missingFinding(component, context) ?? [])
-  return [...lasting.map((finding) => unchanged(finding)), ...present, ...missing]
+  return [...lasting.map((finding) => unchangedDraft(finding)), ...present, ...missing]
 }
 
 function stillApplies(finding: Finding, {components, comparisonWith}: ComponentContext): boolean {
@@ -126,7 +126,7 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
     severity: 'problem',
     message: `${quoted(name)} ${state}, and its disk may be missing. It had ${counted(filesBefore, 'file')} before`,
     nextStep,
-    holds: [holdOn(previous)],
+    holds: [holdOf(previous)],
   }
 }
 
@@ -144,7 +144,7 @@ function missingFinding(before: Component, context: ComponentContext): FindingDr
     severity: isDeliberate ? 'notice' : 'problem',
     message: `${quoted(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
     nextStep: `To restore the missing data, run: ${restoreCommand(service, previous, isGuest)}`,
-    holds: [holdOn(previous)],
+    holds: [holdOf(previous)],
   }
 }
 
@@ -170,7 +170,7 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined
-  return hadIt ? [holdOn(previous)] : []
+  return hadIt ? [holdOf(previous)] : []
 }
 
 function retryStep(action: string, {service}: ComponentContext): string {

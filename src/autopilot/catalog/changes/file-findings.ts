@@ -3,10 +3,10 @@ import {isWithin} from '../../programs/paths.js'
 import type {FileEntry, FindingDraft, Hold} from '../records.js'
 import {type Comparison, contains, hasContents, isGone, type Loss} from './compare.js'
 import {commonTree, parentOf, withoutNumbers} from './paths.js'
-import type {Selection} from './selection.js'
+import type {RowSelection} from './selection.js'
 import {damagedTrees, tallyTrees} from './trees.js'
-import {vitalLosses} from './vital.js'
-import {holdOn, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
+import {criticalFileLosses} from './vital.js'
+import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
 /** Maximum holds per finding. A loss that needs more opens a new finding, which sends a new alert. */
 const MAX_HOLDS = 4
@@ -94,7 +94,7 @@ export function withCorruption(
     severity: 'notice',
     message: `${files} changed without a new size or modification time. The disk may be failing`,
     nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(service, previous)}`,
-    holds: [holdOn(previous)],
+    holds: [holdOf(previous)],
   })
 }
 
@@ -107,7 +107,7 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   // Leave files with an explained loss out of the total. They would make the share of unexplained losses look smaller.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
-  return damagedTrees(tallyTrees(files, unexplained.losses, vitalLosses(unexplained, all, context.roots)))
+  return damagedTrees(tallyTrees(files, unexplained.losses, criticalFileLosses(unexplained, all, context.roots)))
 }
 
 /**
@@ -167,10 +167,10 @@ function withRecountedLoss(finding: FindingDraft, context: FileContext): Finding
   if (best === undefined || best.lost === 0) return finding
   const {message, nextStep} = lossFinding(tree, best.comparison, context)
   const {earlier} = best.comparison
-  return {...finding, message, nextStep, holds: [holdOn(earlier), ...holds.filter(({run}) => run !== earlier.run)]}
+  return {...finding, message, nextStep, holds: [holdOf(earlier), ...holds.filter(({run}) => run !== earlier.run)]}
 }
 
-function lossesIn(tree: string, {losses, earlier}: Comparison, {isIgnored}: FileContext): Selection<Loss> {
+function lossesIn(tree: string, {losses, earlier}: Comparison, {isIgnored}: FileContext): RowSelection<Loss> {
   return losses.filter(({file}) => isWithin(file.path, tree) && !isIgnored(file.path, earlier))
 }
 
@@ -183,11 +183,11 @@ function lossFinding(tree: string, comparison: Comparison, context: FileContext)
     severity: 'notice',
     message: lossMessage(tree, lossesIn(tree, comparison, context), total),
     nextStep: `To get the files back, run: ${restoreCommand(context.service, earlier)}`,
-    holds: [holdOn(earlier)],
+    holds: [holdOf(earlier)],
   }
 }
 
-function lossMessage(tree: string, losses: Selection<Loss>, total: number): string {
+function lossMessage(tree: string, losses: RowSelection<Loss>, total: number): string {
   const deleted = losses.filter(({kind}) => kind === 'deleted').length
   const example = losses.find((loss) => isGone(loss)) ?? losses.take(1)[0]
   if (example === undefined || example.file.path === tree) {

@@ -1,6 +1,6 @@
 import type {FileEntry} from '../records.js'
 import {FileStore} from './file-store.js'
-import {Selection} from './selection.js'
+import {RowSelection} from './selection.js'
 
 /**
  * The file list of a backup, as rows of a store. Iterating over the table gives all entries. The methods see only regular files
@@ -52,11 +52,11 @@ export class FileTable implements Iterable<FileEntry> {
     return row === undefined ? undefined : this.store.at(row)
   }
 
-  values(): Selection<FileEntry> {
+  values(): RowSelection<FileEntry> {
     return this.#select(this.#fileRows, this.#fileCount)
   }
 
-  filter(matches: (file: FileEntry) => boolean): Selection<FileEntry> {
+  filter(matches: (file: FileEntry) => boolean): RowSelection<FileEntry> {
     return this.values().filter(matches)
   }
 
@@ -70,7 +70,7 @@ export class FileTable implements Iterable<FileEntry> {
     other: FileTable,
     suspects: Pick<ReadonlySet<string>, 'has'> | undefined,
     isChanged: (file: FileEntry, otherVersion: FileEntry | undefined) => boolean,
-  ): Selection<FileEntry> {
+  ): RowSelection<FileEntry> {
     return this.values().filter((file, row) => {
       const otherRow = other.#rowOf(this.store.pathIdAt(row))
       if (otherRow === row && suspects?.has(file.path) !== true) return false
@@ -83,8 +83,8 @@ export class FileTable implements Iterable<FileEntry> {
     return position === 0 ? undefined : this.#fileRows[position - 1]
   }
 
-  #select(rows: Int32Array, count: number): Selection<FileEntry> {
-    return new Selection(rows.subarray(0, count), (row) => this.store.at(row))
+  #select(rows: Int32Array, count: number): RowSelection<FileEntry> {
+    return new RowSelection(rows.subarray(0, count), (row) => this.store.at(row))
   }
 }
 

@@ -6,9 +6,9 @@ import {compare, type Comparison, hasContents, type Loss} from './compare.js'
 import {componentOf, pathsOf} from './components.js'
 import {type FileContext, unexplainedLosses, withCorruption, withLosses} from './file-findings.js'
 import {isWithinAny, shortHash, withoutSuffix} from './paths.js'
-import {grouping, learn, type ReportedTree, type Turnover, unlearn} from './routine.js'
-import type {Selection} from './selection.js'
-import {isOpen, pathOfSubject, unchanged} from './wording.js'
+import {grouping, recordTurnover, type ReportedTree, type Turnover, forgetTurnover} from './routine.js'
+import type {RowSelection} from './selection.js'
+import {isOpen, pathOfSubject, unchangedDraft} from './wording.js'
 
 const MAX_REPORTED_TREES = 20
 const MAX_REWRITTEN_FILES = 200
@@ -56,7 +56,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
 
   const recorded = input.findings.filter((finding) => isAboutFiles(finding) && isOpen(finding))
   const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
-  const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchanged(finding))
+  const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchangedDraft(finding))
 
   // A restore overwrites the damaged versions of files. Do not report that as a new loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
@@ -87,7 +87,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
   const groupsOf = grouping(reportedTrees)
   let turnovers = history.turnovers ?? []
   if (latest !== undefined && latest.earlier.run !== history.learnedFrom) {
-    turnovers = learn(turnovers, groupsOf, latest, now - latest.earlier.time)
+    turnovers = recordTurnover(turnovers, groupsOf, latest, now - latest.earlier.time)
   }
 
   const unexplained = new Map(
@@ -98,7 +98,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
     findings,
     history: {
       ...baselines,
-      turnovers: unlearn(turnovers, groupsOf, restored),
+      turnovers: forgetTurnover(turnovers, groupsOf, restored),
       learnedFrom: latest?.earlier.run ?? history.learnedFrom ?? '',
       reportedTrees,
       accepted: accepted.filter(({time}) => baselines.baselines.some((baseline) => baseline.time < time)),
@@ -196,7 +196,7 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }
 
-function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): Selection<FileEntry>[] {
+function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): RowSelection<FileEntry>[] {
   const tree = pathOfSubject(subject)
   return holds
     .flatMap((hold) => comparisonWith(hold) ?? [])

@@ -3,7 +3,7 @@ import type {Component} from '../../settings/component.js'
 import type {FindingDraft, Receipt} from '../records.js'
 import {type BaselineHistory, continuedBaseline} from './baselines.js'
 import type {ComponentContext} from './components.js'
-import {holdOn, isOpen, restoreCommand, subjectSince, unchanged} from './wording.js'
+import {holdOf, isOpen, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
 
 /** The size of a guest backup varies by a few percent from night to night. */
 const NORMAL_SHARE = 0.96
@@ -22,7 +22,7 @@ interface GuestInput extends ComponentContext {
 export function inspectIdentity({components, findings, previous, service}: ComponentContext): FindingDraft[] {
   const open = findings
     .filter((finding) => finding.kind === 'guest-replaced' && isOpen(finding))
-    .map((finding) => unchanged(finding))
+    .map((finding) => unchangedDraft(finding))
   const [before, after] = [identifiersOf(previous?.components ?? []), identifiersOf(components)]
   const isReplaced = before.length > 0 && after.length > 0 && !before.some((identifier) => after.includes(identifier))
   if (previous === undefined || !isReplaced) return open
@@ -33,7 +33,7 @@ export function inspectIdentity({components, findings, previous, service}: Compo
     severity: 'notice',
     message: 'The guest has a different UUID or MAC address than in the previous backup, so it may be a new guest',
     nextStep: `If data is missing, run: ${restoreCommand(service, previous, true)}`,
-    holds: [holdOn(previous)],
+    holds: [holdOf(previous)],
   }
   return [...open.filter((finding) => finding.subject !== subject), draft]
 }
@@ -51,7 +51,7 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
   // Keep size findings open even if the backup grows again, because growth does not prove that the lost data is back.
   const open = findings
     .filter((finding) => finding.kind === 'size-dropped' && isOpen(finding))
-    .map((finding) => unchanged(finding))
+    .map((finding) => unchangedDraft(finding))
   const baselines = history.baselines.flatMap(({run}) => earlier.find((receipt) => receipt.run === run) ?? [])
   const shrunk = [...baselines, ...(previous === undefined ? [] : [previous])].filter(
     (receipt) => sizeBytes < receipt.sizeBytes * NORMAL_SHARE,
@@ -67,7 +67,7 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
       nextStep: `If data is missing, run: ${restoreCommand(service, largest, true)}`,
-      holds: [holdOn(largest)],
+      holds: [holdOf(largest)],
     }
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
@@ -81,5 +81,5 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
   })
   if (kept === undefined) return {findings: open, history: released}
   const {grewAt, lost, run} = kept
-  return {findings: open, history: {...history, baselines: [holdOn(kept)], progress: [{run, lost, grewAt}]}}
+  return {findings: open, history: {...history, baselines: [holdOf(kept)], progress: [{run, lost, grewAt}]}}
 }

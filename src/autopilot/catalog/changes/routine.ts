@@ -103,7 +103,7 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
 }
 
 /** Updates the turnover statistics with the losses since the previous backup, which was made `elapsedMs` ago. */
-export function learn(
+export function recordTurnover(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,
   latest: Comparison,
@@ -131,7 +131,7 @@ export function learn(
 }
 
 /** Forgets the losses of files that were restored: restoring them shows that their loss was not routine. */
-export function unlearn(
+export function forgetTurnover(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,
   restored: readonly Iterable<FileEntry>[],

@@ -3,7 +3,7 @@ import type {Component} from '../../settings/component.js'
 import type {DatabaseSummary} from '../../settings/database.js'
 import type {Finding, FindingDraft, Receipt} from '../records.js'
 import type {ComponentContext} from './components.js'
-import {holdOn, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchanged} from './wording.js'
+import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
 
 /**
  * Databases with fewer rows are not checked for lost rows, because sessions and queues can empty them in normal use.
@@ -21,7 +21,7 @@ const MIN_FILLED_TABLES = 6
  * Returns the data paths of database servers that are checked by row counts instead of by files. Their files change
  * constantly, and a dump replaces them when possible. A server that was never dumped is still checked by its files.
  */
-export function pathsJudgedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
+export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
   return components.flatMap(({name, paths = []}) =>
     lists.some((list) => countsOf(name, list) !== undefined) ? paths : [],
@@ -56,11 +56,11 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
         severity: 'notice',
         message: `${quoted(name)} has ${loss}`,
         nextStep: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
-        holds: [holdOn(reference)],
+        holds: [holdOf(reference)],
       },
     ]
   })
-  return [...open.map((finding) => unchanged(finding)), ...opened]
+  return [...open.map((finding) => unchangedDraft(finding)), ...opened]
 }
 
 function lossBetween(before: Counts, now: Counts): string | undefined {

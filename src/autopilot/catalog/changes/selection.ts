@@ -1,7 +1,7 @@
 /**
  * A lazy list that stores only row numbers and creates its items on demand, so that it can hold every file of a backup.
  */
-export class Selection<T> implements Iterable<T> {
+export class RowSelection<T> implements Iterable<T> {
   constructor(
     private readonly rows: Int32Array,
     private readonly itemAt: (row: number) => T,
@@ -15,7 +15,7 @@ export class Selection<T> implements Iterable<T> {
     for (const row of this.rows) yield this.itemAt(row)
   }
 
-  filter(matches: (item: T, row: number) => boolean): Selection<T> {
+  filter(matches: (item: T, row: number) => boolean): RowSelection<T> {
     const {rows} = this
     const isKept = new Uint8Array(rows.length)
     let count = 0
@@ -28,12 +28,12 @@ export class Selection<T> implements Iterable<T> {
     if (count === rows.length) return this
     const kept = new Int32Array(count)
     for (let index = 0, filled = 0; filled < count; index++) if (isKept[index] === 1) kept[filled++] = rows[index]!
-    return new Selection(kept, this.itemAt)
+    return new RowSelection(kept, this.itemAt)
   }
 
   /** Maps the list lazily: `convert` runs each time an item is read. */
-  map<U>(convert: (item: T, row: number) => U): Selection<U> {
-    return new Selection(this.rows, (row) => convert(this.itemAt(row), row))
+  map<U>(convert: (item: T, row: number) => U): RowSelection<U> {
+    return new RowSelection(this.rows, (row) => convert(this.itemAt(row), row))
   }
 
   find(matches: (item: T) => boolean): T | undefined {
@@ -54,7 +54,7 @@ export class Selection<T> implements Iterable<T> {
   }
 
   /** Returns this list without the items of `other`, which must be a subset in the same order. */
-  without(other: Selection<unknown>): Selection<T> {
+  without(other: RowSelection<unknown>): RowSelection<T> {
     let next = 0
     return this.filter((_, row) => {
       const isInOther = row === other.rows[next]

@@ -2,7 +2,7 @@ import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 import {type Comparison, isGone} from './compare.js'
 import {nameOf, withoutNumbers} from './paths.js'
-import type {Selection} from './selection.js'
+import type {RowSelection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
@@ -15,9 +15,9 @@ const MAX_SMALL_COMPONENT_FILES = 10
  * @param files the files of the earlier backup that are being judged
  * @param roots the paths of the components
  */
-export function vitalLosses(
+export function criticalFileLosses(
   {losses, arrivals}: Comparison,
-  files: Selection<FileEntry>,
+  files: RowSelection<FileEntry>,
   roots: readonly string[],
 ): Set<string> {
   const vital = new Set<string>()

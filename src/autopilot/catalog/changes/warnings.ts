@@ -1,7 +1,7 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Finding, FindingDraft} from '../records.js'
 import {shortHash} from './paths.js'
-import {quoted, unchanged} from './wording.js'
+import {quoted, unchangedDraft} from './wording.js'
 
 /** An intermittent warning remains the same finding, unless it stays absent for this long. */
 const QUIET_MS = 28 * DAY_MS
@@ -40,7 +40,7 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
     .filter(({seenAt}) => now - seenAt <= QUIET_MS)
   const findings = recorded
     .filter(({subject}) => seen.some((entry) => entry.subject === subject))
-    .map((finding) => unchanged(finding))
+    .map((finding) => unchangedDraft(finding))
 
   const isReported = (key: string) =>
     seen.some((entry) => entry.class === key && findings.some(({subject}) => subject === entry.subject))

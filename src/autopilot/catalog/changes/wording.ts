@@ -35,10 +35,10 @@ export function isOpen(finding: Finding): boolean {
 }
 
 /** Returns a draft that keeps a recorded finding unchanged. */
-export function unchanged({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
+export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}
 }
 
-export function holdOn({run, time}: Hold): Hold {
+export function holdOf({run, time}: Hold): Hold {
   return {run, time}
 }

@@ -11,7 +11,7 @@ export abstract class CredentialCommand extends AutopilotCommand {
     return new CredentialFiles(await this.stateFolder(), {
       uid,
       unique,
-      pushServices: pushServices(await this.fileAlone()),
+      pushServices: pushServices(await this.fileSettings()),
       now: () => this.runtime.now(),
       onUnsaved: (problem) => void this.warning(problem),
     })

@@ -8,7 +8,7 @@ import {replaceFile} from '../../../config/replace-file.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {selfSignedCertificate, type Certificate} from '../../../domain/access/certificate.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {addressOf, CERTIFICATE_FILE, namesOf, type ServeFlags} from '../serve.js'
+import {addressOf, CERTIFICATE_FILE, reachableHosts, type ServeFlags} from '../serve.js'
 import {readPrivateFile} from './credentials.js'
 
 const KEY_FILE = 'dashboard-key.pem'
@@ -47,7 +47,7 @@ async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Pro
   // Detected IP addresses can change at every start, e.g. in Docker, so only a new `--host` or `--listen` name replaces
   // the certificate.
   const {host} = addressOf(flags.listen)
-  const detected = namesOf(host, [])
+  const detected = reachableHosts(host, [])
   const required = [...(flags.host ?? []), ...detected.filter((name) => name === host)]
   const [certFile, keyFile] = [path.join(folder, CERTIFICATE_FILE), path.join(folder, KEY_FILE)]
   const read = (): Certificate | undefined =>

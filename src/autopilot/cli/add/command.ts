@@ -139,7 +139,7 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   private async knownGuests(): Promise<readonly KnownGuest[]> {
-    const {file, guests} = await this.autopilotFile()
+    const {file, guests} = await this.settingsWithGuests()
     return guests === undefined ? [] : (await this.open()).state.guests(file)
   }
 

@@ -14,7 +14,7 @@ import {validName} from '../../settings/known-guest.js'
 import {hasPasswordInUrl, repositoryAddress} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
-import {doesAnswer, isSameAddress} from '../../state/backup-folder.js'
+import {isFolderResponsive, isSameAddress} from '../../state/backup-folder.js'
 import {checkWritable, isSameDisk, localPath} from './folders.js'
 
 /** The `max_age` of a disk that is connected about once a week. */
@@ -79,7 +79,8 @@ export async function sharedDiskWarning(
     label: `the same disk as ${other.isPrimary ? 'the backups' : other.name}`,
   }))
   for (const disk of [...disks, {folder: '/', label: 'the system disk'}]) {
-    if (disk.folder === undefined || !(await doesAnswer(disk.folder)) || !isSameDisk(folder, disk.folder)) continue
+    if (disk.folder === undefined || !(await isFolderResponsive(disk.folder)) || !isSameDisk(folder, disk.folder))
+      continue
     return `${folder} is on ${disk.label}, so its copies would be lost with that disk. If it should be another disk, mount that disk and run: ${adoptCommand({name})}`
   }
 

@@ -51,7 +51,7 @@ export abstract class AddServiceCommand extends AddCommand {
   protected abstract pathQuestion(host: string | undefined): Question
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    const {backup} = await this.fileAlone()
+    const {backup} = await this.fileSettings()
     const name: Question = {
       ...typedAnswer,
       key: '--name',

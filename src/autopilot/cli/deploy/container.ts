@@ -1,6 +1,6 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
-import type {ContainerPlace} from '../../../cli/shell/container-files.js'
+import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer} from '../../../cli/shell/container-shell.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
@@ -37,7 +37,7 @@ rm -rf "$1.old"; [ ! -e "$1" ] || mv "$1" "$1.old"; mv "$new" "$1"; rm -rf "$1.o
 
 /** Runs scripts as root in the container of a deployed autopilot. */
 export class DeployedContainer {
-  constructor(readonly place: ContainerPlace) {}
+  constructor(readonly place: ContainerConnection) {}
 
   /**
    * Runs a shell script in the container and returns its output. Fails with `conflict` if the script fails, or with

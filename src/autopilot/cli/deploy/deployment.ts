@@ -26,7 +26,7 @@ import {shareSigningKey} from '../remote/signing-key.js'
 import {DeployedAccess} from './access.js'
 import {CERTIFICATE_FILE} from '../serve.js'
 import {DeployedContainer, PROGRAM} from './container.js'
-import {autopilotFiles, loginFiles} from './files.js'
+import {filesToDeploy, loginFiles} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {readNeeds} from './read-needs.js'
 import {DeployedKey} from './key.js'
@@ -121,7 +121,7 @@ export class Deployment {
       [
         'copy the configuration',
         async () => {
-          const files = await autopilotFiles(settings, environment, signal)
+          const files = await filesToDeploy(settings, environment, signal)
           return files.asyncAndThen((all) =>
             inside.pushFiles([...all, ...loginFiles(context, tokenOf(name), secret, environment)]),
           )

@@ -33,7 +33,7 @@ export interface DeployedFile {
  * Each secret becomes a separate file, because this machine's variables and commands do not exist in the container.
  * Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line break.
  */
-export async function autopilotFiles(
+export async function filesToDeploy(
   {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,
   environment: AppEnvironment,
   signal: AbortSignal,

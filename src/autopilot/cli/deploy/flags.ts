@@ -7,10 +7,10 @@ const {bridge, cores, gateway, ip, mount, node, storage, vlan, vmid} = container
 const memory = {...containerFlags.memory, description: 'Memory size, e.g. 2GiB. Default: 1GiB.'}
 
 /** The `deploy` flags that configure the new container. */
-export const OF_CONTAINER = {bridge, cores, gateway, ip, memory, mount, node, storage, vlan, vmid}
+export const CONTAINER_FLAGS = {bridge, cores, gateway, ip, memory, mount, node, storage, vlan, vmid}
 
 export const deployFlags = {
-  ...OF_CONTAINER,
+  ...CONTAINER_FLAGS,
   template: textFlag('Container template. Default: the latest Debian template.', 'TEMPLATE'),
   program: textFlag(
     'Path to the standalone homelab binary for Linux amd64. --program is required unless you are running the standalone binary for Linux amd64.',

@@ -20,9 +20,9 @@ import {gateRules, nodeGrants} from './gate/policy.js'
 import {gateProgram} from './gate/program.js'
 import {namedHosts, type AccessNeeds} from './needs.js'
 import {
-  acceptOn,
+  authorizeKeyOn,
   distinctHosts,
-  forgetOn,
+  revokeKeyOn,
   isSameHost,
   manualRemoval,
   nodeHost,
@@ -166,7 +166,7 @@ export class DeployedKey {
     // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
     // file.
     for (const {access, ...host} of hosts) {
-      const accepted = await acceptOn(host, this.#names, acceptances[access], this.#ssh, batch)
+      const accepted = await authorizeKeyOn(host, this.#names, acceptances[access], this.#ssh, batch)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
         failures.push(`cannot authorize the autopilot's SSH key on ${accepted.error.message}`)
@@ -191,7 +191,7 @@ export class DeployedKey {
     const left: {host: ReachedHost; warning: string}[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
-      const removed = await forgetOn(host, this.#names, this.#ssh, this.parts.batch)
+      const removed = await revokeKeyOn(host, this.#names, this.#ssh, this.parts.batch)
       if (removed.isOk()) {
         isClusterDone ||= isShared(host)
         continue

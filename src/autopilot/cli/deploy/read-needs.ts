@@ -5,7 +5,7 @@ import type {Guest} from '../../../domain/guest.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {ReleaseGate} from '../../../services/access/release.js'
-import {beyondLogin} from '../../../services/backup/restore-route.js'
+import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {Readers} from '../../../services/resource/read.js'
 import type {Async} from '../../catalog/payload.js'
@@ -55,7 +55,7 @@ export function readNeeds(
 
       const removedInTests = Object.keys(config).filter((key) => service.restoreTest && ROOT_ONLY.test(key))
       const lines = [...rootSettings(guest.type, asSavedValues(config)), ...removedInTests]
-      const rootOnly = login === 'this-login' ? yield* beyondLogin(pve, lines) : lines
+      const rootOnly = login === 'this-login' ? yield* settingsNeedingRoot(pve, lines) : lines
       return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0})
     })
 

@@ -197,7 +197,7 @@ export interface KnownHost {
  * the host keys come from a trusted source. Fails with `unreachable` if ssh or the script fails.
  * @param batch never prompt for a password or an unknown host key
  */
-export function acceptOn(
+export function authorizeKeyOn(
   {label, target}: ReachedHost,
   {comment, folder}: KeyNames,
   {gate, line, lineOnNode = line}: Acceptance,
@@ -232,7 +232,7 @@ export function acceptOn(
  * Removes the autopilot's SSH key and its forced command from a host. Fails with `unreachable` if ssh or the script
  * fails.
  */
-export function forgetOn(
+export function revokeKeyOn(
   {target}: ReachedHost,
   {comment, folder}: KeyNames,
   ssh: Ssh,

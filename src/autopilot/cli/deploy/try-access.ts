@@ -40,7 +40,7 @@ interface Trial {
  * separately, by listing them.
  * @param batch shares cluster reads with other checks
  */
-export async function tryAccess(autopilot: Autopilot, batch: object): Promise<AccessReport> {
+export async function testAccess(autopilot: Autopilot, batch: object): Promise<AccessReport> {
   const {programs, settings, signal} = autopilot
   const login = settings.monitoring.cluster ? await autopilot.installation.login() : ''
   const warnings: string[] = []

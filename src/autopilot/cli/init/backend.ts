@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {needOf, storageUse} from '../../catalog/forecast.js'
+import {estimateStorageNeed, storageUse} from '../../catalog/forecast.js'
 import type {DraftChoices} from '../../file/draft.js'
 import {passwordFile} from '../../destinations/restic/login.js'
 import {freeSpace, keepOptions} from '../../jobs/forecast.js'
@@ -10,7 +10,7 @@ import type {Programs} from '../../programs/program.js'
 import {repositoryAddress, withoutLogin} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings} from '../../settings/settings.js'
 import {hasArchives} from '../../sources/backup-folders.js'
-import {doesAnswer} from '../../state/backup-folder.js'
+import {isFolderResponsive} from '../../state/backup-folder.js'
 
 type Backend = BackupSettings['backend']
 
@@ -99,7 +99,7 @@ async function installCommand(programs: Programs, uid: number | undefined): Prom
  * backups.
  */
 async function existingBackend(root: string): Promise<Backend | undefined> {
-  if (!(await doesAnswer(root))) return undefined
+  if (!(await isFolderResponsive(root))) return undefined
   if (fs.existsSync(path.join(root, 'restic', 'config'))) return 'restic'
   return hasArchives(root) ? 'files' : undefined
 }
@@ -117,7 +117,7 @@ export async function passwordLines(
     const address = repositoryAddress(settings)
     if (address === undefined) continue
     const given = drafted[index - 1]?.['repository_password_file']
-    if (typeof given !== 'string' && !(await doesAnswer(address))) continue
+    if (typeof given !== 'string' && !(await isFolderResponsive(address))) continue
     const where =
       typeof given === 'string'
         ? `The password is in ${given}`
@@ -136,7 +136,7 @@ export async function capacityLine(settings: AutopilotSettings, now: number): Pr
   const free = root === undefined ? undefined : await freeSpace(root)
   if (free === undefined || free === 0) return undefined
   const options = keepOptions({settings, timing: {now: () => now}})
-  const {archives, chunks} = storageUse(needOf([], {sizeBytes: free}, options)!, [], options)
+  const {archives, chunks} = storageUse(estimateStorageNeed([], {sizeBytes: free}, options)!, [], options)
   const neededBytes = backend === 'restic' ? chunks.fullBytes : archives.fullBytes + free
   const fitting = Math.round(free * (free / neededBytes))
   return `${root} has ${formatSize(free)} free: with this retention policy, that is enough for about ${formatSize(fitting)} of files`

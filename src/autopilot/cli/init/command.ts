@@ -4,7 +4,7 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {byVmid} from '../../../domain/guest.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {lackText} from '../../estimate/room.js'
+import {shortageText} from '../../estimate/capacity.js'
 import {StorageEstimates} from '../../estimate/storage.js'
 import {declarationsOf, draftText, inline} from '../../file/draft.js'
 import {withServices} from '../../file/edit.js'
@@ -82,7 +82,7 @@ export abstract class InitCommand extends DiscoveryCommand {
   protected async warnIfNoSpace(storage: string | undefined, except: readonly string[]): Promise<void> {
     if (this.clusterFacts === undefined) return
     const {rooms, unknown} = spaceFor(this.clusterFacts, storage, except)
-    for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
+    for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(shortageText(room))
     if (unknown.length > 0)
       await this.warning(
         `cannot tell whether the backups of ${unknown.join(', ')} fit; for the reason: homelab autopilot validate --online${this.fileWords}`,

@@ -2,10 +2,10 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
 import type {AppEnvironment} from '../../../config/locations.js'
-import {guestLabel, wordFor} from '../../../domain/guest.js'
+import {guestLabel, guestArgumentFor} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {storageLabel} from '../../estimate/room.js'
+import {storageLabel} from '../../estimate/capacity.js'
 import {
   destinationQuestion,
   folderQuestion,
@@ -125,7 +125,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
       isMany: true,
       choices: () =>
         guests.map((guest) => ({
-          value: wordFor(guest, guests),
+          value: guestArgumentFor(guest, guests),
           text: guestLabel(guest),
           details: `${asBytes(guest.diskBytes ?? 0)} on ${guest.node}`,
         })),

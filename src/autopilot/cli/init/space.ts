@@ -1,8 +1,8 @@
 import type {Guest} from '../../../domain/guest.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
-import {roomOn, type StorageRoom} from '../../estimate/room.js'
+import {storageCapacities, type StorageCapacity} from '../../estimate/capacity.js'
 import type {ServiceEstimate} from '../../estimate/storage.js'
-import {leftOut} from '../../file/guests-of.js'
+import {exceptMatcher} from '../../file/guests-of.js'
 import {draftOf} from '../../hosts/proxmox.js'
 
 /** The facts about the cluster that the setup wizard needs. */
@@ -17,7 +17,7 @@ export interface ClusterFacts {
 
 interface Space {
   /** Every storage that would get backups. */
-  readonly rooms: readonly StorageRoom[]
+  readonly rooms: readonly StorageCapacity[]
   /** Services whose size or destination is unknown, so that they are missing from `rooms`. */
   readonly unknown: readonly string[]
 }
@@ -30,7 +30,7 @@ interface Space {
  */
 export function spaceFor(cluster: ClusterFacts, storage: string | undefined, except: readonly string[]): Space {
   const draft = draftOf(cluster, storage, [])
-  const isExcluded = leftOut([...except])
+  const isExcluded = exceptMatcher([...except])
   const services = draft.services.flatMap((service) => {
     const guest = cluster.guests.find(({vmid}) => vmid === service.vmid)!
     if (isExcluded(guest)) return []
@@ -40,7 +40,9 @@ export function spaceFor(cluster: ClusterFacts, storage: string | undefined, exc
   })
   const all = services.flatMap(({placed}) => placed)
   return {
-    rooms: roomOn(cluster.storages, all),
-    unknown: services.filter(({placed}) => roomOn(cluster.storages, placed).length === 0).map(({name}) => name),
+    rooms: storageCapacities(cluster.storages, all),
+    unknown: services
+      .filter(({placed}) => storageCapacities(cluster.storages, placed).length === 0)
+      .map(({name}) => name),
   }
 }

@@ -8,7 +8,7 @@ import type {Autopilot} from '../../autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../dashboard/access/login-codes.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {dashboardLogin} from '../access/login-link.js'
-import {programFor} from '../deploy/place.js'
+import {programFor} from '../deploy/container-plan.js'
 import {hasSystemd} from '../install.js'
 
 /** How long a new systemd service may take to open its dashboard. */

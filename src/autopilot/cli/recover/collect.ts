@@ -19,7 +19,7 @@ import {backupStorages, withStorageSecrets} from '../../recovery/storages.js'
 import {gapsIn, readCluster, tarOfTexts} from '../../services/cluster-export.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {isEncrypted} from '../../settings/target.js'
-import {TAG} from '../deploy/place.js'
+import {TAG} from '../deploy/container-plan.js'
 import {BUNDLE_FOLDER, BUNDLE_INDEX, type BundleIndex} from './bundle-index.js'
 import {portableConfig, type PortableConfig} from './portable-config.js'
 

@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
 import type {Failure} from '../../../domain/failure.js'
 import {SIGNING_KEY} from '../../file/load.js'
-import type {Mapped, Note} from '../../recover/cluster/types.js'
+import type {NameMapping, Note} from '../../recover/cluster/types.js'
 import type {RecoveryPlan, StepResult} from '../../recover/types.js'
 import type {Bundle} from '../../recovery/bundle.js'
 import type {OpenedRecovery} from './open.js'
@@ -52,7 +52,7 @@ export function startCommand({deployment}: Bundle): [string, ...string[]] {
 }
 
 /** Replaces the names of mapped storages and nodes in a config file, and preserves all other text. */
-export function withMapping(text: string, mapping: readonly Mapped[]): string {
+export function withMapping(text: string, mapping: readonly NameMapping[]): string {
   const edits: {readonly start: number; readonly end: number; readonly to: string}[] = []
   const visitor: visitor = {
     Pair(_, {key, value}) {

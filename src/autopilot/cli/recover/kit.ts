@@ -22,7 +22,7 @@ import {
   type PrintedKit,
 } from '../../recovery/printed.js'
 import {backupStorages, withStorageSecrets} from '../../recovery/storages.js'
-import {HERE, repositoryAddress} from '../../settings/location.js'
+import {THIS_MACHINE, repositoryAddress} from '../../settings/location.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {bundleTargets, copyTargetNames, destinationsOf, isEncrypted, isInCluster} from '../../settings/target.js'
 import {readConfig, signingKeyText} from './collect.js'
@@ -30,7 +30,7 @@ import {BREAK_IN_NOTE} from './cutoff.js'
 import {kitRisks, kitYaml, type KitContent} from './kit-file.js'
 import {hostsInKit} from './kit-hosts.js'
 import {sshInKit} from './kit-ssh.js'
-import {attempt} from './working-config.js'
+import {tryWriting} from './working-config.js'
 
 const STDOUT = 1
 const COMMAND = 'homelab autopilot recover --kit kit.yaml'
@@ -134,7 +134,7 @@ function kitDestination(
     const isRemote = repository !== undefined && !repository.startsWith('/')
     const location = locations.ofCopy(
       destination,
-      isRemote ? locations.ofFolder(backup) : {with: [HERE], isElsewhere: false},
+      isRemote ? locations.ofFolder(backup) : {with: [THIS_MACHINE], isElsewhere: false},
     )
     const merits = [
       location.isElsewhere,
@@ -313,7 +313,7 @@ export function kitText(kit: Kit): string {
 
 /** Writes a recovery kit to a file that only the user can read. Fails with `refused` if the file cannot be written. */
 export function saveKit(file: string, text: string, environment: AppEnvironment): Result<void, Failure> {
-  return attempt(file, () => replaceFile(file, text, environment.unique()))
+  return tryWriting(file, () => replaceFile(file, text, environment.unique()))
 }
 
 /** If stdout is redirected to a file, makes that file private, because the recovery kit contains passwords. */

@@ -19,7 +19,7 @@ import {readConfig} from './collect.js'
 import {readKit, type KitContent} from './kit-file.js'
 import type {ConfigFile} from './portable-config.js'
 import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost} from './read-bundle.js'
-import {adaptConfig, attempt, destinationConfig, installSsh, writeFiles} from './working-config.js'
+import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
  * Temporary file that lists the bundle's guests, because `guests: all` finds none in an empty cluster. It is not
@@ -184,7 +184,7 @@ function readFrom(
 ): Async<StoredBundle> {
   return safeTry(async function* () {
     const text = JSON.stringify({state_dir: path.join(folder, 'state'), backup: access.keys})
-    yield* attempt(folder, () => fs.rmSync(folder, {recursive: true, force: true}))
+    yield* tryWriting(folder, () => fs.rmSync(folder, {recursive: true, force: true}))
     yield* writeFiles(
       folder,
       [{path: AUTOPILOT_FILE, text}, ...access.files, ...keyFiles(key)],
@@ -195,7 +195,7 @@ function readFrom(
     const [target] = bundleTargets(settings)
     if (target === undefined) return fail('not-found', 'the kit names no destination')
     const stored = await readBundle(host, await host.open(settings), target, access.isEncrypted)
-    yield* attempt(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
+    yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
     return stored
   })
 }
@@ -276,7 +276,7 @@ function writeWorkingConfig(
     const unlisted = guests
       .filter(({service}) => ![...services, ...skipped].some(({name}) => name === service))
       .map(({service, type, vmid}) => ({name: service, type: type === 'qemu' ? 'vm' : 'lxc', vmid}))
-    if (unlisted.length === 0) yield* attempt(folder, () => fs.rmSync(path.join(folder, GUESTS_FILE), {force: true}))
+    if (unlisted.length === 0) yield* tryWriting(folder, () => fs.rmSync(path.join(folder, GUESTS_FILE), {force: true}))
     const listing = unlisted.length === 0 ? [] : [{path: GUESTS_FILE, text: JSON.stringify(unlisted)}]
     yield* writeFiles(folder, [...files, ...listing], 'replace', host.environment)
     return ok(file)

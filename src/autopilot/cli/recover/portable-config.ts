@@ -8,7 +8,7 @@ import {decodeText} from '../../../domain/text/decode.js'
 import {isSecret} from '../../channels/kind.js'
 import {CHANNELS} from '../../channels/list.js'
 import {replaceMachineSettings} from '../../file/hypervisor.js'
-import {secretOf, variablesOf, type Reading} from '../../file/reading.js'
+import {secretOf, variablesOf, type ConfigContext} from '../../file/reading.js'
 import {secretCommandEnvironment, withoutOtherStorages} from '../../programs/environment.js'
 import {secretsOf} from '../../programs/plugin.js'
 import {environmentFiles, portableVariables} from '../../recovery/access.js'
@@ -149,7 +149,7 @@ const keyOf = ({key}: Pair): string => String(isScalar(key) ? key.value : key)
 const fileFor = (title: string): string =>
   `${SECRETS}/${title.replace(/_(?:command|env|file)$/, '').replaceAll(/[^\w.-]/g, '_')}`
 
-async function storeSecret({files, lacks}: PortableConfig, field: Field, reading: Reading): Promise<void> {
+async function storeSecret({files, lacks}: PortableConfig, field: Field, reading: ConfigContext): Promise<void> {
   const {isFreeForm, key, repository, title, value} = field
   const base = SOURCE.exec(key)?.[1]
   if (base === undefined || isFreeForm) return

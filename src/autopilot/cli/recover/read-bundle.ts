@@ -9,9 +9,9 @@ import {Autopilot} from '../../autopilot.js'
 import {readTexts} from '../../browse/exports.js'
 import type {Cutoff} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
-import {isUnproven, selectBackup} from '../../catalog/selection.js'
+import {isUnauthenticated, selectBackup} from '../../catalog/selection.js'
 import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
-import {signsAt} from '../../destinations/restic/server/cutoff.js'
+import {forgerySignsAt} from '../../destinations/restic/server/cutoff.js'
 import {loadAutopilot} from '../../file/load.js'
 import {listBackups} from '../../jobs/backups.js'
 import {programEnvironment, storageVariables} from '../../programs/environment.js'
@@ -113,7 +113,7 @@ export function readBundle(
   return safeTry(async function* () {
     const all = yield* listBackups(autopilot, target)
     if (host.cutoff === undefined)
-      yield* await requireNoSigns(host, address, yield* signsAt(autopilot, target.destination))
+      yield* await requireNoSigns(host, address, yield* forgerySignsAt(autopilot, target.destination))
     let problem = noBundle(address, host.cutoff)
     for (let left = all; ;) {
       const backup = selectBackup(left, {}, autopilot.timing.now())
@@ -125,7 +125,7 @@ export function readBundle(
       const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
       if (files.isErr() || index === undefined) continue
 
-      if (isUnproven(backup) && !isEncrypted) yield* await requireTrust(host, address)
+      if (isUnauthenticated(backup) && !isEncrypted) yield* await requireTrust(host, address)
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer ? ['the newest recovery bundle, which is damaged or has no valid signature'] : []

@@ -3,7 +3,7 @@ import {defined} from '../../../domain/defined.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
-import type {Mapped, Note} from '../../recover/cluster/types.js'
+import type {NameMapping, Note} from '../../recover/cluster/types.js'
 import type {RecoveryReport, ServiceReport} from '../../recover/report.js'
 import type {PlannedService, RecoveryPlan} from '../../recover/types.js'
 import {PRIMARY} from '../../settings/target.js'
@@ -95,7 +95,7 @@ function serviceLine({ageSeconds, backupTime, hint, message = 'interrupted', ser
   return noteLine({subject: service, message: `${message}${age}`, ...defined({hint})})
 }
 
-function mappedLine({from, kind, reason, to}: Mapped): string {
+function mappedLine({from, kind, reason, to}: NameMapping): string {
   return `${kind} ${from} -> ${to} (${reason})`
 }
 

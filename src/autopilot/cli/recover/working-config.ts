@@ -119,7 +119,7 @@ export function writeFiles(
   // Write the config file last, so that after an interruption it never refers to a missing file.
   const ordered = files.toSorted((a, b) => Number(a.path === AUTOPILOT_FILE) - Number(b.path === AUTOPILOT_FILE))
   const latest = new Map(ordered.map((file) => [file.path, file]))
-  return attempt(folder, () => [...latest.values()].flatMap((file) => write(file)))
+  return tryWriting(folder, () => [...latest.values()].flatMap((file) => write(file)))
 }
 
 /**
@@ -154,11 +154,11 @@ export function installSsh(
       else fs.writeFileSync(file, rest)
     }
   }
-  return attempt(folder, install).map(() => () => attempt(folder, remove))
+  return tryWriting(folder, install).map(() => () => tryWriting(folder, remove))
 }
 
 /** Runs a function that writes to a folder. Fails with `refused` if the function throws. */
-export function attempt<T>(folder: string, work: () => T): Result<T, Failure> {
+export function tryWriting<T>(folder: string, work: () => T): Result<T, Failure> {
   return Result.fromThrowable(work, (error) =>
     failure('refused', `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`, {
       hint: 'Check the permissions and free space of the folder',

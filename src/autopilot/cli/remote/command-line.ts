@@ -67,7 +67,7 @@ export function localPathFlag({definitions, flags, id}: TypedCommand): string | 
 }
 
 /** Returns the arguments for running the same command in the deployed container. */
-export function remoteWords({definitions, flags, id, jsonFields, tokens}: TypedCommand): string[] {
+export function remoteArguments({definitions, flags, id, jsonFields, tokens}: TypedCommand): string[] {
   const options = tokens.flatMap(({flag, input}) => {
     if (flag === undefined || SELECTORS.has(flag)) return []
     if (flag === 'json' && jsonFields !== undefined) return `--json=${jsonFields.join(',')}`

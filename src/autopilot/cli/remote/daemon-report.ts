@@ -5,7 +5,7 @@ import {guestLabel} from '../../../domain/guest.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../autopilot.js'
-import {TAG} from '../deploy/place.js'
+import {TAG} from '../deploy/container-plan.js'
 import {daemonText} from '../install.js'
 
 /** Tells the user whether a daemon runs on this machine or in a container, and returns the state of the local daemon. */

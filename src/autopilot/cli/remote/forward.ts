@@ -3,7 +3,7 @@ import {once} from 'node:events'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
 import type {BaseCommand} from '../../../cli/base-command.js'
-import type {ContainerPlace} from '../../../cli/shell/container-files.js'
+import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer, type ContainerRun} from '../../../cli/shell/container-shell.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
@@ -14,7 +14,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import {ENVIRONMENT, PROGRAM} from '../deploy/container.js'
 import {deployedContainer} from '../deploy/identity.js'
-import {localPathFlag, remoteVariables, remoteWords, type TypedCommand} from './command-line.js'
+import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from './command-line.js'
 import type {DeploymentRecord} from './records.js'
 
 /** Commands that would start a second daemon. */
@@ -90,9 +90,10 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
 
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
-  const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteWords(typed)])}`
+  const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
   // Do not suggest --local for a recovery kit, because only the container has the current state for the kit.
-  const kit = typed.id === 'autopilot:recovery-kit' && remoteWords(typed).filter((word) => !word.startsWith('--to='))
+  const kit =
+    typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
     ? `Redirect the output instead: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
     : `To use the path on this machine, add --local. To use it in the container: ${there}`
@@ -102,7 +103,13 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   })
 }
 
-function findContainer({command, connect, fileWords, record, typed}: Forwarding): ResultAsync<ContainerPlace, Failure> {
+function findContainer({
+  command,
+  connect,
+  fileWords,
+  record,
+  typed,
+}: Forwarding): ResultAsync<ContainerConnection, Failure> {
   return safeTry(async function* () {
     const {pve, ssh} = yield* await connect()
     const container = yield* deployedContainer(pve, record.name)
@@ -120,11 +127,11 @@ function findContainer({command, connect, fileWords, record, typed}: Forwarding)
 
 function run(
   {command, typed}: Forwarding,
-  {batch, container, ssh, target}: ContainerPlace,
+  {batch, container, ssh, target}: ContainerConnection,
 ): ResultAsync<number, Failure> {
   const {interruption, runtime, signal} = command
   const environment = ['/usr/bin/env', ...ENVIRONMENT, ...remoteVariables(typed, runtime.env)]
-  const program = [PROGRAM, ...remoteWords(typed)]
+  const program = [PROGRAM, ...remoteArguments(typed)]
   const start = (words: readonly string[], options: Partial<ContainerRun>): ResultAsync<number, Failure> =>
     runInContainer(ssh, container, target, {
       command: [...environment, ...words],

@@ -1,6 +1,6 @@
 import type {Autopilot} from '../../autopilot.js'
 import {pushServices} from '../../checks/push.js'
-import {Reports} from '../../checks/reports.js'
+import {PushReports} from '../../checks/reports.js'
 import {isSame, type Credentials} from './scopes.js'
 
 /** The URLs that scripts call to report to a push check. The secret in each URL grants no other access. */
@@ -21,7 +21,7 @@ export class PushAddresses {
     const service = pushServices(this.autopilot.settings).find((name) =>
       isSame(secret, this.credentials.pushSecret(name)),
     )
-    if (service !== undefined) this.autopilot.part(Reports).add(service, isGood)
+    if (service !== undefined) this.autopilot.part(PushReports).add(service, isGood)
     return service !== undefined
   }
 }

@@ -2,13 +2,13 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Survivor} from '../../catalog/survival.js'
 import type {Scenario} from '../../recovery/survival.js'
-import {COMPROMISED, HERE, HOME} from '../../settings/location.js'
+import {COMPROMISED, THIS_MACHINE, HOME} from '../../settings/location.js'
 import {PRIMARY} from '../../settings/target.js'
 import type {PageClock} from '../data/page-clock.js'
 import {State, TextWithCommands, type Tone} from './indicators.js'
 import {ServiceLinks} from './links.js'
 
-const DISASTERS = dictionary({[HERE]: 'This machine', [HOME]: 'Whole site', [COMPROMISED]: 'Break-in'})
+const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site', [COMPROMISED]: 'Break-in'})
 
 /** Shows the results of `autopilot status --lost`, with one row for each location that can be lost. */
 export function SurvivalTable({

@@ -19,7 +19,7 @@ export class BackupScans {
     const {settings, timing} = this.autopilot
     const now = timing.now()
     if (this.#last === undefined || now - this.#last.at >= MIN_INTERVAL_MS) {
-      const scan = refreshTargets(this.autopilot.anew(), primaryTargets(settings), 0).catch(this.onError)
+      const scan = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0).catch(this.onError)
       this.#last = {at: now, scan}
     }
 

@@ -1,4 +1,4 @@
-import {guestsCalled, type Guest} from '../../../domain/guest.js'
+import {findGuestsByName, type Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Backup} from '../../catalog/selection.js'
 import {heldBackups} from '../../jobs/backups.js'
@@ -66,7 +66,7 @@ function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: K
   if (!isInCluster(service)) return undefined
   const [type, selector] = guestSelector(service)
   // The cluster omits the names of guests on an offline node, so the recorded VMID is the fallback.
-  const named = guestsCalled(guests, selector).find((guest) => guest.type === type)
+  const named = findGuestsByName(guests, selector).find((guest) => guest.type === type)
   return named ?? guests.find(({vmid}) => vmid === known?.vmid)
 }
 

@@ -24,7 +24,7 @@ export class SlowFacts {
     private readonly onError: (error: Error) => void,
   ) {
     this.estimate = this.#cached(() => this.#measure(), DAY_MS)
-    this.forecasts = this.#cached(() => forecastDestinations(autopilot.anew()))
+    this.forecasts = this.#cached(() => forecastDestinations(autopilot.fresh()))
     this.survival = this.#cached(() => this.#scenarios())
   }
 
@@ -42,13 +42,13 @@ export class SlowFacts {
   }
 
   #measure(): Promise<StorageEstimate> {
-    return this.autopilot.anew().part(StorageEstimates).all(this.#backedUpServices(), {signal: this.autopilot.signal})
+    return this.autopilot.fresh().part(StorageEstimates).all(this.#backedUpServices(), {signal: this.autopilot.signal})
   }
 
   async #scenarios(): Promise<readonly Scenario[]> {
     const {Survival} = await import('../../recovery/survival.js')
     const services = this.#backedUpServices()
-    return services.length === 0 ? [] : new Survival(this.autopilot.anew()).scenarios(services)
+    return services.length === 0 ? [] : new Survival(this.autopilot.fresh()).scenarios(services)
   }
 
   #backedUpServices(): ServiceSettings[] {

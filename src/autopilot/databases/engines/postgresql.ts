@@ -166,7 +166,9 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
 
     return ok(Object.fromEntries(tables))
   })
-  return withCleanup(loading, async () => shell.lasting().run(scripts.CLEAN_UP, {args: [dataPath, socketFolder]}))
+  return withCleanup(loading, async () =>
+    shell.uninterruptible().run(scripts.CLEAN_UP, {args: [dataPath, socketFolder]}),
+  )
 }
 
 function initdbOptions({checksums, collate, ctype, encoding, locale, localeProvider, version}: Settings): string[] {

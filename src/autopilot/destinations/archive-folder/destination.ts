@@ -10,7 +10,7 @@ import type {DestinationKind} from '../kind.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
 import type {SharedFolder} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
-import {addressOf, attempt, withFolder, type ServiceFolder} from './folder.js'
+import {addressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
 import {listedFrom, readManifest} from './manifest.js'
 import {listFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackup} from './upload.js'
@@ -48,7 +48,7 @@ function destinationFor(target: Target, autopilot: Autopilot): Destination {
 function list(at: ServiceFolder): Async<Listing> {
   return safeTry(async function* () {
     const {device, medium} = at.disk
-    const replicas = yield* attempt(at, 'read', () => withFolder(at, (folder) => folder && replicasIn(at, folder)))
+    const replicas = yield* tryInFolder(at, 'read', () => withFolder(at, (folder) => folder && replicasIn(at, folder)))
     yield* at.disk.check()
     return ok({address: addressOf(at), device, ...defined({medium}), replicas: replicas ?? []})
   })
@@ -63,7 +63,7 @@ function replicasIn({autopilot, disk, target}: ServiceFolder, folder: SharedFold
 }
 
 function remove(at: ServiceFolder, receipts: readonly Receipt[]): Async<void> {
-  const removed = attempt(at, 'write to', () =>
+  const removed = tryInFolder(at, 'write to', () =>
     withFolder(at, (folder) => {
       if (folder !== undefined) for (const {id} of receipts) removeBackup(folder, id)
     }),

@@ -1,7 +1,7 @@
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, gzipSync} from 'node:zlib'
-import {collector, type FileQuery} from '../../catalog/destination.js'
+import {fileCollector, type FileQuery} from '../../catalog/destination.js'
 import type {FileEntry} from '../../catalog/records.js'
 import {TarListing} from '../../programs/tar.js'
 import type {SharedFolder} from '../shared-folder.js'
@@ -52,7 +52,7 @@ export async function readFileList(
   seal: Seal,
   query?: FileQuery,
 ): Promise<FileEntry[]> {
-  const {add, files} = collector(query)
+  const {add, files} = fileCollector(query)
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
   await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
     const decoder = new TextDecoder()

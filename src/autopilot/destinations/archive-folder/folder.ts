@@ -40,7 +40,7 @@ export async function withFolder<T>(
 }
 
 /** Runs file operations that may throw. Fails like `explain`. */
-export function attempt<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
+export function tryInFolder<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
   return ResultAsync.fromThrowable(async () => work())().orElse((error) => explain(at, action, error))
 }
 

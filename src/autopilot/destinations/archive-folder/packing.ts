@@ -13,7 +13,7 @@ const COMPRESSORS: Readonly<
 }
 
 /** Returns the program that compresses archives, or undefined if they are stored uncompressed. */
-export function packerOf({
+export function compressorOf({
   compression,
   compressionLevel,
 }: Pick<BackupSettings, 'compression' | 'compressionLevel'>): Program | undefined {

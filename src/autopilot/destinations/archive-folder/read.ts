@@ -10,10 +10,10 @@ import {filesInTar} from '../../sources/unpack.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {readFileList} from './file-list.js'
-import {addressOf, attempt, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
+import {addressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
 import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
 import {decompressed, testedByDecompressor} from './packing.js'
-import {Damaged, modified, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
+import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
 
 type OnDamage = (damage: Damage) => void
 
@@ -63,7 +63,7 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, onDamage)
     // Take the fingerprint before the read, so that the next listing notices a change made during the read.
-    const fingerprint = yield* attempt(at, 'read', () =>
+    const fingerprint = yield* tryInFolder(at, 'read', () =>
       withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
     )
     const stored = archiveReader(at, manifest, {fromMedium: true, reusesMemory: true})(0)
@@ -82,7 +82,7 @@ export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery
     if (formatOf(manifest) !== 'tar') return fail('not-supported', `${receipt.id} contains disk images, not files`)
     const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
     const name = `${receipt.id}.files.gz`
-    const listed = yield* attempt(at, 'read', () =>
+    const listed = yield* tryInFolder(at, 'read', () =>
       withFolder(at, (folder) => folder && seal && readFileList(folder, name, seal, query).catch(() => undefined)),
     )
     if (listed !== undefined) return ok(listed)
@@ -130,7 +130,7 @@ function archiveReader(
       // Unsigned block checksums cannot be trusted. Compute new ones while comparing the whole file with its checksum.
       if (seal === undefined) {
         const measured = (await sealerOf(folder.read(archive, {...options, end: storedBytes}))).end()
-        if (measured.sha256 !== sha256) throw modified(folder, archive)
+        if (measured.sha256 !== sha256) throw modifiedFileError(folder, archive)
         seal = measured.seal
       }
 

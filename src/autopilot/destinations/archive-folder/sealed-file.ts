@@ -106,13 +106,13 @@ export async function* readSealed(
     offset += chunk.length
     if (offset % BLOCK_BYTES !== 0 && offset < seal.bytes) continue
     const expected = seal.blocks[Math.ceil(offset / BLOCK_BYTES) - 1]
-    if (hash.copy().digest('base64url') !== expected) throw modified(folder, name)
+    if (hash.copy().digest('base64url') !== expected) throw modifiedFileError(folder, name)
     if (seal.cumulative !== true) hash = createHash('sha256')
     while (unchecked.length > 0) yield unchecked.shift()!
   }
 }
 
-export function modified(folder: SharedFolder, name: string): Damaged {
+export function modifiedFileError(folder: SharedFolder, name: string): Damaged {
   return new Damaged(`${folder.pathOf(name)} has changed since it was written`)
 }
 

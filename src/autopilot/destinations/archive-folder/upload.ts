@@ -2,7 +2,7 @@ import {randomUUID} from 'node:crypto'
 import {ok, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
-import type {FileQuery, Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
+import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../catalog/destination.js'
 import type {ArchiveFile, Async, Payload, Stream} from '../../catalog/payload.js'
 import type {Label, Summary} from '../../catalog/records.js'
 import {drain} from '../../programs/streams.js'
@@ -11,11 +11,11 @@ import {isAbandoned} from '../abandoned.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {createFileList, readFileList, type FileListWriter} from './file-list.js'
-import {addressOf, attempt, StreamFailure, type ServiceFolder} from './folder.js'
+import {addressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
 import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
 import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
 import {isDamage} from './read.js'
-import {modified, readSealed, type Checksums} from './sealed-file.js'
+import {modifiedFileError, readSealed, type Checksums} from './sealed-file.js'
 import {copyArchive, writeStream, type Draft} from './write.js'
 
 /**
@@ -51,9 +51,9 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
   return safeTry(async function* () {
     if (at.disk.medium === undefined) return fail('refused', `cannot create ${addressOf(at)} in a read-only run`)
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
-    const id = yield* attempt(at, 'write to', () => idFor(label))
-    const folder = yield* attempt(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))
-    yield* attempt(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())
+    const id = yield* tryInFolder(at, 'write to', () => idFor(label))
+    const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))
+    yield* tryInFolder(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())
     return ok(uploadTo({at, folder, id, label, options, compression}))
   })
 }
@@ -77,44 +77,44 @@ function uploadTo(context: UploadContext): Upload {
   function start(format: string, compression: Compression, isOpaque: boolean): Async<Draft> {
     if (!FORMAT.test(format))
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
-    return attempt(at, 'write to', async () => {
+    return tryInFolder(at, 'write to', async () => {
       if (format === 'tar' && !isOpaque) list = await createFileList(folder, listFile)
       return {folder, archive: `${id}.${format}${suffixOf(compression)}`, compression}
     })
   }
 
-  function pack(stream: Stream): Async<Written> {
+  function pack(stream: Stream): Async<WrittenData> {
     return safeTry(async function* () {
       const draft = yield* start(stream.format, context.compression, stream.isOpaque === true)
       const {seal, sha256, streamBytes, warnings} = yield* writeStream(at, draft, stream, list?.listing)
-      const fileList = yield* attempt(at, 'write to', () => list?.finish())
+      const fileList = yield* tryInFolder(at, 'write to', () => list?.finish())
       const sizeBytes = original?.sizeBytes ?? list?.listing.bytes ?? streamBytes
       pending = {...draft, seal, sha256, sizeBytes, list, fileList}
       const files =
         fileList &&
-        ((query?: FileQuery) => attempt(at, 'read', () => readFileList(folder, listFile, fileList.seal, query)))
-      return ok<Written>({sizeBytes, warnings, ...defined({files})})
+        ((query?: FileQuery) => tryInFolder(at, 'read', () => readFileList(folder, listFile, fileList.seal, query)))
+      return ok<WrittenData>({sizeBytes, warnings, ...defined({files})})
     })
   }
 
-  function copy(source: ArchiveFile, isOpaque: boolean): Async<Written> {
+  function copy(source: ArchiveFile, isOpaque: boolean): Async<WrittenData> {
     return safeTry(async function* () {
       const draft = yield* start(source.format, source.compression, isOpaque)
       const unfinished = `${draft.archive}${UNFINISHED}`
       resumable = unfinished
       // An earlier attempt may have been interrupted between renaming the archive and renaming the manifest.
-      yield* attempt(at, 'write to', () => {
+      yield* tryInFolder(at, 'write to', () => {
         const isOrphan = folder.stat(`${id}.json`) === undefined && folder.stat(draft.archive)?.isFile() === true
         if (isOrphan) folder.rename(draft.archive, unfinished)
       })
       const checksums = yield* copyArchive(at, draft, source, original?.checksum)
       const sizeBytes = original?.sizeBytes ?? source.storedBytes
       pending = {...draft, ...checksums, sizeBytes, list}
-      return ok<Written>({sizeBytes, warnings: []})
+      return ok<WrittenData>({sizeBytes, warnings: []})
     })
   }
 
-  function write({archive, stream}: Payload): Async<Written> {
+  function write({archive, stream}: Payload): Async<WrittenData> {
     if (archive !== undefined) return copy(archive, stream?.isOpaque === true || original?.volume !== undefined)
     if (stream !== undefined) return pack(stream)
     return failAsync('not-supported', `${addressOf(at)} can store only archives and streams`)
@@ -135,9 +135,9 @@ function uploadTo(context: UploadContext): Upload {
       safeTry(async function* () {
         const written = pending
         if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
-        const fileList = yield* attempt(at, 'write to', () => readBack(at, written))
+        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written))
         const manifest = manifestOf(context, {...written, fileList}, summary)
-        const listed = yield* attempt(at, 'write to', () => publish(context, manifest))
+        const listed = yield* tryInFolder(at, 'write to', () => publish(context, manifest))
         listFile = `${id}.files.gz`
         yield* at.disk.check()
         return ok(listed)
@@ -146,7 +146,7 @@ function uploadTo(context: UploadContext): Upload {
     async close() {
       await list?.close().catch(() => {})
       // A failed cleanup is harmless, because the next upload removes the files.
-      await attempt(at, 'write to', () =>
+      await tryInFolder(at, 'write to', () =>
         folder.closeAfter(() => {
           const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
           for (const name of unfinished) if (name !== resumable) folder.remove(name)
@@ -219,7 +219,7 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
     }
 
     if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes)
-      throw modified(folder, name)
+      throw modifiedFileError(folder, name)
   } catch (error) {
     throw isDamage(error) ? new StreamFailure(failure('check-failed', error.message)) : error
   }

@@ -6,8 +6,8 @@ import type {Chunks} from '../../programs/streams.js'
 import type {TarListing} from '../../programs/tar.js'
 import type {Compression} from '../../settings/settings.js'
 import {chunksOf, UNFINISHED, type SharedFolder} from '../shared-folder.js'
-import {attempt, explain, StreamFailure, type ServiceFolder} from './folder.js'
-import {compressed, packerOf} from './packing.js'
+import {tryInFolder, explain, StreamFailure, type ServiceFolder} from './folder.js'
+import {compressed, compressorOf} from './packing.js'
 import {appendSealed, Sealer, sealerOf, type Checksums} from './sealed-file.js'
 
 const BATCH_BYTES = 2 ** 20
@@ -36,7 +36,7 @@ export function writeStream(
   stream: Stream,
   listing: TarListing | undefined,
 ): Async<Checksums & {readonly streamBytes: number; readonly warnings: readonly string[]}> {
-  const packer = packerOf({...at.target.destination.backup, compression: draft.compression})
+  const packer = compressorOf({...at.target.destination.backup, compression: draft.compression})
   let streamBytes = 0
   const counted = async function* (chunks: Chunks): Chunks {
     for await (const chunk of listing?.through(chunks) ?? chunks) {
@@ -83,7 +83,7 @@ export function copyArchive(
 }
 
 function createOutput(at: ServiceFolder, {archive, folder}: Draft): Async<Output> {
-  const created = attempt(at, 'write to', () => folder.createFile(`${archive}${UNFINISHED}`))
+  const created = tryInFolder(at, 'write to', () => folder.createFile(`${archive}${UNFINISHED}`))
   return created.map((file) => ({file, sealer: new Sealer()}))
 }
 
@@ -93,7 +93,7 @@ function createOutput(at: ServiceFolder, {archive, folder}: Draft): Async<Output
  */
 function resumeOutput(at: ServiceFolder, {archive, folder}: Draft, source: ArchiveFile): Async<Output | undefined> {
   return safeTry(async function* () {
-    const file = yield* attempt(at, 'write to', () => folder.reopenFile(`${archive}${UNFINISHED}`))
+    const file = yield* tryInFolder(at, 'write to', () => folder.reopenFile(`${archive}${UNFINISHED}`))
     if (file === undefined) return ok(undefined)
     let isGenuine = false
     try {

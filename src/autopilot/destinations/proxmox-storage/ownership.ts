@@ -1,5 +1,5 @@
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
-import {leavesOpen} from '../../../domain/failure.js'
+import {isOutcomeUnknown} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {identityOf, isSameGuest} from '../../../domain/guest/identity.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -82,7 +82,7 @@ async function compareConfigs(
   for (const volume of volumes.filter(({volume: id}) => !foreign.has(id)).slice(0, MAX_CONFIG_READS)) {
     const saved = await savedConfig(context, volume)
     // Stop if the cluster does not answer, because every further request would also wait for its timeout.
-    if (saved.isErr() && leavesOpen(saved.error)) break
+    if (saved.isErr() && isOutcomeUnknown(saved.error)) break
     if (saved.isErr()) continue
     if (isSameGuest(type, reference, saved.value)) own.add(volume.volume)
     else foreign.add(volume.volume)

@@ -7,7 +7,7 @@ import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
-import {BackupInventoryService, type UnseenStorage} from '../../../services/backup/find.js'
+import {BackupInventoryService, type UnlistedStorage} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Listed} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
@@ -102,7 +102,7 @@ export function deleteVolume(context: StorageContext, id: string): Async<void> {
   })
 }
 
-export function cannotList({node, reason, storage}: UnseenStorage): Failure {
+export function cannotList({node, reason, storage}: UnlistedStorage): Failure {
   return failure('unreachable', `cannot list storage ${storage} on ${node}: ${reason}`)
 }
 

@@ -5,8 +5,8 @@ import type {Async} from '../../catalog/payload.js'
 import {dailyShare} from '../../catalog/read-back.js'
 import type {RepositoryFolder, StoredFile} from './folder.js'
 import {checkRemote} from './read-back/remote.js'
-import {credited, isSelected, nextRead, type Selection} from './read-back/slices.js'
-import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checked} from './repair.js'
+import {creditBudget, isSelected, nextRead, type Selection} from './read-back/slices.js'
+import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type CheckedRepository} from './repair.js'
 
 /** The most data that a listing verifies while the user waits: about two minutes of reading on a hard disk. */
 const MAX_LISTING_BYTES = 2e10
@@ -19,13 +19,13 @@ type ReadTrigger = 'listing' | 'pruned' | 'routine'
  * repository is checked on every call. Fails like `check`.
  * @param today in days since 1970
  */
-export function checkSlices(checked: Checked, today: number): Async<void> {
+export function checkSlices(checked: CheckedRepository, today: number): Async<void> {
   return safeTry(async function* () {
     const {memory, repository} = checked
     const isIntact = (): boolean => memory.damage === 'no'
     if (memory.checkDay === today && isIntact()) return ok()
 
-    const rotation = credited(memory.rotation, yield* shareOf(checked), today)
+    const rotation = creditBudget(memory.rotation, yield* shareOf(checked), today)
     memory.rotation = rotation
     let due = nextRead(rotation)
     const readsAll = !isIntact() && repository.folder !== undefined
@@ -42,14 +42,14 @@ export function checkSlices(checked: Checked, today: number): Async<void> {
 }
 
 /** Returns the share of the repository to read per day. */
-function shareOf(checked: Checked): Async<number> {
+function shareOf(checked: CheckedRepository): Async<number> {
   const {readBack} = checked.destination.backup
   if (readBack === undefined || 'share' in readBack) return okAsync(dailyShare(readBack, 0))
   return storedBytes(checked).map((bytes) => dailyShare(readBack, bytes))
 }
 
 /** Runs `restic check`, and repairs the damage that it finds. Fails like `runCheck` and `repair`. */
-export function check(checked: Checked, data: Selection, isUrgent = false): Async<void> {
+export function check(checked: CheckedRepository, data: Selection, isUrgent = false): Async<void> {
   const {memory, repository} = checked
   const {folder} = repository
   if (folder === undefined) return checkRemote(checked, data)
@@ -78,7 +78,7 @@ export function check(checked: Checked, data: Selection, isUrgent = false): Asyn
  * Reads the files of a local repository whose ctime has changed, and returns the damaged ones. The first scan reads
  * nothing. Fails with `task-failed` after a filesystem error, and like `repair`.
  */
-export function readChanged(checked: Checked, occasion: ReadTrigger): Async<readonly StoredFile[]> {
+export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): Async<readonly StoredFile[]> {
   const {memory, repository} = checked
   const {folder} = repository
   if (folder === undefined) return okAsync([])
@@ -129,7 +129,7 @@ export function readChanged(checked: Checked, occasion: ReadTrigger): Async<read
  * intact files
  */
 function handleDamaged(
-  checked: Checked,
+  checked: CheckedRepository,
   folder: RepositoryFolder,
   damaged: readonly StoredFile[],
   mayDefer: boolean,

@@ -8,7 +8,7 @@ import type {Login} from './login.js'
 import {shortId, UNREADABLE} from './messages.js'
 import type {ResticSnapshot} from './read.js'
 import {identityOf, type SnapshotRecord} from './snapshots.js'
-import type {Writing} from './write.js'
+import type {WriteContext} from './write.js'
 
 export interface Copy {
   readonly record: SnapshotRecord
@@ -21,7 +21,7 @@ export interface Copy {
  * payload is not a snapshot, or if one process cannot log in to both repositories. Fails with `config-invalid` if both
  * are the same repository, with `task-failed` if no copy appears, and like `Restic.run`.
  */
-export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Async<Copy | undefined> {
+export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload): Async<Copy | undefined> {
   return safeTry(async function* () {
     if (snapshot === undefined || !('record' in snapshot)) return ok(undefined)
     const {record: original, restic: source} = snapshot as ResticSnapshot

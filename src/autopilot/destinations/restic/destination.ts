@@ -12,10 +12,10 @@ import {shareOf} from '../../state/backup-folder.js'
 import type {DestinationKind} from '../kind.js'
 import {signingKeyOf} from '../signing.js'
 import {FileListCache} from './file-list.js'
-import {deleted} from './integrity.js'
+import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
-import {listFiles, payloadOf, type Reading} from './read.js'
+import {listFiles, payloadOf, type SnapshotRead} from './read.js'
 import {arrivedBy} from './server/cutoff.js'
 import {
   COMPLETE,
@@ -101,16 +101,20 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
     const {id} = receipt
     return safeTry(async function* () {
       const opened = yield* find()
-      if (opened === undefined) return ok({damage: deleted(id)})
+      if (opened === undefined) return ok({damage: deletedSnapshotDamage(id)})
       const {repository} = opened
       const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
       const record = snapshots.find((snapshot) => snapshot.id === id && isBackupOf(snapshot, service))
-      if (record === undefined) return ok({damage: deleted(id)})
+      if (record === undefined) return ok({damage: deletedSnapshotDamage(id)})
       return ok(isTampered(record, signingKeyOf(autopilot), receipt) ? {damage: tampered(id)} : {opened, record})
     })
   }
 
-  function startReading(receipt: Receipt, listing: 'fresh' | 'recent', onDamage: Reading['onDamage']): Async<Reading> {
+  function startReading(
+    receipt: Receipt,
+    listing: 'fresh' | 'recent',
+    onDamage: SnapshotRead['onDamage'],
+  ): Async<SnapshotRead> {
     const reading = lookUp(receipt, listing).andThen((found) => {
       if ('record' in found) return ok({...found.opened, record: found.record, service, onDamage})
       onDamage(found.damage)

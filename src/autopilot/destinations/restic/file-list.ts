@@ -5,7 +5,7 @@ import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip, deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
-import {collector, type FileQuery} from '../../catalog/destination.js'
+import {fileCollector, type FileQuery} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
 import type {FileEntry} from '../../catalog/records.js'
 import {isWithin} from '../../programs/paths.js'
@@ -148,7 +148,7 @@ export class PackedEntries {
 /** Returns the entries of a file list that match a query. Fails with `task-failed` if the list cannot be read. */
 export function collectFiles(entries: Entries, query?: FileQuery): Async<readonly FileEntry[]> {
   return tryFiles('read the list of files', async () => {
-    const {add, files} = collector(query)
+    const {add, files} = fileCollector(query)
     for await (const entry of entries) add(entry)
     return files
   })
@@ -173,7 +173,7 @@ export class FileListCache {
     const file = path.join(this.#folder, `${id}.gz`)
     try {
       const gunzip = createGunzip().end(await fs.promises.readFile(file))
-      const {add, files} = collector(query)
+      const {add, files} = fileCollector(query)
       for await (const line of createInterface({input: gunzip})) add(JSON.parse(line) as FileEntry)
       await markUsed(file)
       return files

@@ -6,7 +6,7 @@ import {sinkFailure, type Async, type Sink, type SnapshotEntry} from '../../cata
 import {drain} from '../../programs/streams.js'
 import {ByteReader, readEntries, type Take, type TarEntry} from '../../programs/tar-entries.js'
 import {toBytes, toText} from '../../programs/tar-format.js'
-import {exactly} from '../../programs/tar.js'
+import {literalPattern} from '../../programs/tar.js'
 import {parseJson} from './messages.js'
 import type {Restic} from './restic.js'
 
@@ -68,7 +68,9 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
   return safeTry(async function* () {
     const restore = ['restore', id, '--target', folder, ...((await restic.isAtLeast(15)) ? ['--sparse'] : [])]
     for (let start = 0; start < paths.length; start += MAX_NAMES) {
-      const patterns = paths.slice(start, start + MAX_NAMES).map((path) => exactly(path).replaceAll(INVALID, '*'))
+      const patterns = paths
+        .slice(start, start + MAX_NAMES)
+        .map((path) => literalPattern(path).replaceAll(INVALID, '*'))
       yield* restic.run(paths.includes('/') ? restore : [...restore, ...patterns.map((text) => `--include=${text}`)])
     }
 
@@ -85,7 +87,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
   return safeTry(async function* () {
     // Keep the output compressed, because the list of 400,000 files takes 130 MB.
     const found: Buffer[] = []
-    yield* commands.find(path === '/' ? '*' : exactly(path), async (bytes) => {
+    yield* commands.find(path === '/' ? '*' : literalPattern(path), async (bytes) => {
       for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
     })
     const nodes = nodesIn(found)

@@ -5,11 +5,11 @@ import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Damage} from '../../catalog/records.js'
 import {check, checkSlices, readChanged} from './checks.js'
-import type {CheckMemory} from './memory.js'
+import type {CheckHistory} from './memory.js'
 import {shortId, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
 import {checkRemote, checkWritten, listPacks, readNewPacks} from './read-back/remote.js'
-import {completeness, type Checked} from './repair.js'
+import {completeness, type CheckedRepository} from './repair.js'
 
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
@@ -18,14 +18,14 @@ const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshoo
  * check could not run, except for `prepareWrite`, `readBack` and `confirmStored`.
  */
 export class Integrity {
-  readonly #checked: Checked
+  readonly #checked: CheckedRepository
   readonly #queue = new Queue()
   #listing: Async<void> | undefined
   #daily: Async<void> | undefined
   #full: Async<void> | undefined
 
   constructor(
-    checked: Checked,
+    checked: CheckedRepository,
     private readonly clock: Clock,
   ) {
     this.#checked = checked
@@ -35,7 +35,7 @@ export class Integrity {
    * The store for the list of damaged snapshots. A local repository keeps the list in its own folder, where it survives
    * the loss of the state database.
    */
-  get #ledger(): Pick<CheckMemory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
+  get #ledger(): Pick<CheckHistory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
     return this.#checked.repository.folder ?? this.#checked.memory
   }
 
@@ -125,7 +125,7 @@ export class Integrity {
     return this.#queue.add(() =>
       safeTry(async function* () {
         const found = yield* completeness(checked, id)
-        if (found === 'deleted') return ok(deleted(id))
+        if (found === 'deleted') return ok(deletedSnapshotDamage(id))
         const damaged = ledger.damagedSnapshots()
         if (found === 'complete') {
           // Clear a snapshot's damage only after the repair. Until then, the index still lists the data in damaged
@@ -235,7 +235,7 @@ export class Integrity {
   }
 }
 
-export function deleted(id: string): Damage {
+export function deletedSnapshotDamage(id: string): Damage {
   return {message: `backup ${id} no longer exists`}
 }
 
@@ -245,7 +245,7 @@ function damagedWrite(repository: string): Failure {
   })
 }
 
-function unrepaired(checked: Checked): Failure {
+function unrepaired(checked: CheckedRepository): Failure {
   const automatic =
     'The automatic repair needs permission to delete files, and restic 0.17 or newer for a remote repository'
   return failure('check-failed', damageMessage(checked), {
@@ -257,6 +257,6 @@ function lostData(id: string): Damage {
   return {message: `backup ${shortId(id)} is incomplete, because some of its data was damaged`}
 }
 
-function damageMessage({memory, repository}: Checked): string {
+function damageMessage({memory, repository}: CheckedRepository): string {
   return `${repository.name} is damaged: ${memory.cause}`
 }

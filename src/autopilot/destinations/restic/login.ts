@@ -26,7 +26,7 @@ const DEFAULT_PACK_MIB = 16
  * Limits restic's connections to S3 to save memory. restic holds one pack in memory per connection, and opens five by
  * default.
  */
-export const FEW_CONNECTIONS = ['-o', 's3.connections=2']
+export const S3_CONNECTION_LIMIT = ['-o', 's3.connections=2']
 
 /**
  * The environment variables that open a repository. They include the address, because any local user can read

@@ -25,7 +25,7 @@ export function stateKey(address: string): string {
 }
 
 /** The stored results of earlier checks of a repository. */
-export class CheckMemory {
+export class CheckHistory {
   constructor(
     private readonly state: Store,
     private readonly key: string,

@@ -7,10 +7,10 @@ import {adoptFolder, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
 import {Integrity} from './integrity.js'
 import {repositoryLogin, withDefaults} from './login.js'
-import {CheckMemory, stateKey} from './memory.js'
+import {CheckHistory, stateKey} from './memory.js'
 import {Queue} from './queue.js'
 import {CheckCache} from './read-back/cache.js'
-import {Repository, type Site} from './repository.js'
+import {Repository, type RepositoryLocation} from './repository.js'
 
 /** An existing repository, with the checks that run once per `Autopilot` instance. */
 export interface OpenRepository {
@@ -35,13 +35,13 @@ class Repositories {
   }
 }
 
-/** Checks the marker of a local repository. Fails in a way that `isAway` recognizes if its disk is missing. */
+/** Checks the marker of a local repository. Fails in a way that `isUnreachableFailure` recognizes if its disk is missing. */
 export function locate(
   autopilot: Autopilot,
   destination: DestinationSettings,
   address: string,
   create: boolean,
-): Async<Site> {
+): Async<RepositoryLocation> {
   return safeTry(async function* () {
     const folder = RepositoryFolder.of(destination.backup)
     if (folder === undefined) return ok({destination, address})
@@ -54,13 +54,13 @@ export function locate(
  * Opens a repository, or returns undefined if there is none yet. Fails with `refused` if a known remote repository is
  * gone or was replaced.
  */
-export function findRepository(autopilot: Autopilot, site: Site): Async<OpenRepository | undefined> {
+export function findRepository(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepository | undefined> {
   const queue = autopilot.part(Repositories).queueOf(site.address)
   return queue.add(() => connect(autopilot, site))
 }
 
 /** Like `findRepository`, but creates the repository for its first backup. Also fails like `Restic.run`. */
-export function ensureRepository(autopilot: Autopilot, site: Site): Async<OpenRepository> {
+export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepository> {
   const queue = autopilot.part(Repositories).queueOf(site.address)
   return queue.add(() =>
     safeTry(async function* () {
@@ -86,13 +86,13 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     // Adopting the same repository again must not erase its known damage.
     if (id === state.rootId(key)) return ok()
     state.setRootId(key, id)
-    new CheckMemory(state, key).reset()
+    new CheckHistory(state, key).reset()
     autopilot.part(Repositories).opened.delete(key)
     return ok()
   })
 }
 
-function connect(autopilot: Autopilot, site: Site): Async<OpenRepository | undefined> {
+function connect(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepository | undefined> {
   return safeTry(async function* () {
     const {local} = site
     if (local !== undefined && !(yield* local.folder.hasRepository())) return ok(undefined)
@@ -110,19 +110,24 @@ function connect(autopilot: Autopilot, site: Site): Async<OpenRepository | undef
   })
 }
 
-function newRepository(autopilot: Autopilot, site: Site): Async<Repository> {
+function newRepository(autopilot: Autopilot, site: RepositoryLocation): Async<Repository> {
   return repositoryLogin(autopilot, site.destination).map(
     (login) => new Repository(site, withDefaults(login, site.address), autopilot),
   )
 }
 
-function register(autopilot: Autopilot, site: Site, repository: Repository, id: string | undefined): OpenRepository {
+function register(
+  autopilot: Autopilot,
+  site: RepositoryLocation,
+  repository: Repository,
+  id: string | undefined,
+): OpenRepository {
   const {state, timing} = autopilot
   const key = memoryKey(autopilot, site)
   if (id !== undefined && id !== state.rootId(key)) state.setRootId(key, id)
   const {cacheFolder} = autopilot.installation
   const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
-  const checked = {repository, destination: site.destination, memory: new CheckMemory(state, key), cache}
+  const checked = {repository, destination: site.destination, memory: new CheckHistory(state, key), cache}
   const opened = {repository, integrity: new Integrity(checked, timing), id}
   autopilot.part(Repositories).opened.set(key, opened)
   return opened
@@ -132,7 +137,7 @@ function register(autopilot: Autopilot, site: Site, repository: Repository, id: 
  * Returns the state key for a repository's check results. Rotated disks at one path each get their own key, and the
  * first disk keeps the plain one.
  */
-function memoryKey({state}: Autopilot, {address, local}: Site): string {
+function memoryKey({state}: Autopilot, {address, local}: RepositoryLocation): string {
   const medium = local?.marker.medium
   const isFurtherDisk = local !== undefined && medium !== undefined && medium !== state.rootId(local.folder.root)
   return isFurtherDisk ? `${stateKey(address)} ${medium}` : stateKey(address)

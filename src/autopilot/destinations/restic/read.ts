@@ -1,6 +1,6 @@
 import {err, errAsync, okAsync, safeTry} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {collector, type FileQuery} from '../../catalog/destination.js'
+import {fileCollector, type FileQuery} from '../../catalog/destination.js'
 import {METADATA_FOLDER} from '../../catalog/metadata.js'
 import {unreadable, type Async, type Payload, type Sink, type Snapshot} from '../../catalog/payload.js'
 import type {Damage, FileEntry} from '../../catalog/records.js'
@@ -20,14 +20,14 @@ export interface ResticSnapshot extends Snapshot {
 }
 
 /** A snapshot that is about to be read. */
-export interface Reading extends OpenRepository {
+export interface SnapshotRead extends OpenRepository {
   readonly record: SnapshotRecord
   readonly service: string
   readonly onDamage: (damage: Damage) => void
 }
 
 /** Returns the forms in which a snapshot can be read. restic checks every blob against the snapshot's ID. */
-export function payloadOf(reading: Reading): Payload {
+export function payloadOf(reading: SnapshotRead): Payload {
   const {record, repository, service} = reading
   const {restic} = repository
   const contents = contentsOf(record, service)
@@ -52,11 +52,11 @@ export function payloadOf(reading: Reading): Payload {
  * Lists the files of a snapshot. For a tar stream, this reads all of its data. Fails with `check-failed` if the
  * snapshot is damaged, and like `Restic.run`.
  */
-export function listFiles(reading: Reading, query?: FileQuery): Async<readonly FileEntry[]> {
+export function listFiles(reading: SnapshotRead, query?: FileQuery): Async<readonly FileEntry[]> {
   const {record, repository, service} = reading
   if (contentsOf(record, service).format === INDEXED) return indexedFiles(readerOf(reading), query)
   if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
-  const {add, files} = collector(query)
+  const {add, files} = fileCollector(query)
 
   // Include the directories above the snapshot's paths in a shallow listing. Their parents would otherwise look empty.
   const roots = query?.isShallow ? ['/'] : [...record.paths, METADATA_FOLDER]
@@ -69,7 +69,7 @@ export function listFiles(reading: Reading, query?: FileQuery): Async<readonly F
   return listed.map(() => files).orElse((failed) => explain(reading, failed))
 }
 
-function readerOf(reading: Reading): SnapshotReader {
+function readerOf(reading: SnapshotRead): SnapshotReader {
   return {
     dump: (path, sink) => dump(reading, sink, path),
     damaged(reason) {
@@ -84,14 +84,14 @@ function readerOf(reading: Reading): SnapshotReader {
  * Passes the output of `restic dump` to a sink.
  * @param path a directory, which is read as an archive, or a regular file, which is read as it is
  */
-function dump(reading: Reading, sink: Sink, path = '/', format = 'tar'): Async<void> {
+function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Async<void> {
   const {record, service} = reading
   const isTree = [FILES, INDEXED].includes(contentsOf(record, service).format)
   const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
   return pipe(reading, args, sink)
 }
 
-function pipe(reading: Reading, args: readonly string[], sink: Sink): Async<void> {
+function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): Async<void> {
   return reading.repository.restic
     .pipe(args, sink)
     .mapErr(unreadable)
@@ -105,7 +105,11 @@ function pipe(reading: Reading, args: readonly string[], sink: Sink): Async<void
  * Decides whether a read failed because of damage, and records the damage.
  * @param target the folder that restic wrote to, which may be at fault instead
  */
-function explain({integrity, onDamage, record, repository}: Reading, failed: Failure, target?: string): Async<never> {
+function explain(
+  {integrity, onDamage, record, repository}: SnapshotRead,
+  failed: Failure,
+  target?: string,
+): Async<never> {
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {

@@ -6,7 +6,7 @@ import {GONE} from '../../programs/stall.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import type {RepositoryFolder, StoredFile} from './folder.js'
 import {packBytes} from './login.js'
-import type {CheckMemory} from './memory.js'
+import type {CheckHistory} from './memory.js'
 import {forgedPacks, FOUND_DAMAGE, parseJson, shortId, shortIdsIn, UNREADABLE} from './messages.js'
 import type {CheckCache} from './read-back/cache.js'
 import type {Selection} from './read-back/slices.js'
@@ -23,10 +23,10 @@ const CHECK_VARIABLES = {GOGC: '100'}
 const statsSchema = z.object({total_size: z.number()})
 
 /** A repository with the results of its checks. */
-export interface Checked {
+export interface CheckedRepository {
   readonly repository: Repository
   readonly destination: DestinationSettings
-  readonly memory: CheckMemory
+  readonly memory: CheckHistory
   /** The cache for checks. Only a remote repository uses it. */
   readonly cache: CheckCache
   /** A message about changed files that a listing has not verified yet. */
@@ -46,7 +46,7 @@ type Completeness = 'complete' | 'deleted' | 'incomplete'
 
 /** Runs `restic check`. Fails only if restic could not check the repository. */
 export function runCheck(
-  checked: Checked,
+  checked: CheckedRepository,
   data: Selection,
   options: readonly string[],
   isUrgent = false,
@@ -73,7 +73,7 @@ export function runCheck(
  * Returns the size of a repository, in bytes. Fails with `task-failed` after a filesystem error, and like
  * `Restic.attempt`.
  */
-export function storedBytes({cache, memory, repository}: Checked): Async<number> {
+export function storedBytes({cache, memory, repository}: CheckedRepository): Async<number> {
   const {folder, restic} = repository
   if (folder !== undefined)
     return folder.scan().asyncMap(async (files) => files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0))
@@ -89,7 +89,7 @@ export function storedBytes({cache, memory, repository}: Checked): Async<number>
  * directories. From a remote repository, it downloads those that no check has read yet. Fails like `Restic.run` if
  * restic cannot tell.
  */
-export function completeness({cache, repository}: Checked, id: string): Async<Completeness> {
+export function completeness({cache, repository}: CheckedRepository, id: string): Async<Completeness> {
   return safeTry(async function* () {
     const options = repository.folder === undefined ? [cache.option] : []
     const args = ['stats', '--json', '--mode', 'raw-data', ...options, id]
@@ -126,7 +126,11 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
  * longer recover. Fails with `task-failed` for an immutable repository or after a filesystem error, and like
  * `Restic.run`.
  */
-export function repair(checked: Checked, folder: RepositoryFolder, damaged: readonly StoredFile[]): Async<void> {
+export function repair(
+  checked: CheckedRepository,
+  folder: RepositoryFolder,
+  damaged: readonly StoredFile[],
+): Async<void> {
   return safeTry(async function* () {
     const {destination, repository} = checked
     if (destination.isImmutable) return fail('task-failed', `${repository.name} is immutable, so it is not repaired`)
@@ -157,7 +161,7 @@ export function salvage({restic}: Repository, packs: readonly {readonly id: stri
 }
 
 /** Returns the IDs of the backups that cannot be read completely. Fails like `Restic.run`. */
-export function incompleteSnapshots(checked: Checked): Async<string[]> {
+export function incompleteSnapshots(checked: CheckedRepository): Async<string[]> {
   return safeTry(async function* () {
     const incomplete: string[] = []
     for (const snapshot of yield* checked.repository.snapshots()) {

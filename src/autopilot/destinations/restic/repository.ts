@@ -8,7 +8,7 @@ import type {DestinationSettings} from '../../settings/settings.js'
 import {freeBytes} from '../../state/backup-folder.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
-import {FEW_CONNECTIONS, passwordFile, type Login} from './login.js'
+import {S3_CONNECTION_LIMIT, passwordFile, type Login} from './login.js'
 import {NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from './messages.js'
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
@@ -25,7 +25,7 @@ const configSchema = z.object({id: idSchema})
 type SnapshotFiles = ReadonlyMap<string, number>
 
 /** The location of a restic repository. */
-export interface Site {
+export interface RepositoryLocation {
   readonly destination: DestinationSettings
   /** The folder or URL of the repository. A URL may contain credentials. */
   readonly address: string
@@ -47,7 +47,7 @@ export class Repository {
   readonly #listings = new Queue()
 
   constructor(
-    private readonly site: Site,
+    private readonly site: RepositoryLocation,
     login: Login,
     {programs, timing}: Autopilot,
   ) {
@@ -166,7 +166,7 @@ export class Repository {
   forget(ids: readonly string[], {prune = false} = {}): Async<void> {
     if (ids.length === 0) return okAsync()
     return this.restic
-      .run(['forget', ...(prune ? ['--prune', ...FEW_CONNECTIONS, ...repackLimit(this.folder?.path)] : []), ...ids])
+      .run(['forget', ...(prune ? ['--prune', ...S3_CONNECTION_LIMIT, ...repackLimit(this.folder?.path)] : []), ...ids])
       .map(() => {
         this.#snapshots = this.#snapshots?.filter(({id}) => !ids.includes(id))
       })

@@ -229,9 +229,9 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   if (isCutOff) child.kill('SIGINT')
   while ((await read()) !== undefined);
   const result = await outcome()
-  const {cause, isStuck} = await ended
+  const {cause, hasStalled} = await ended
   // If restic failed first, report its error. The receiver would only complain about a truncated archive.
-  const failedFirst = result.failure !== undefined && (!isCutOff || cause !== undefined || isStuck === true)
+  const failedFirst = result.failure !== undefined && (!isCutOff || cause !== undefined || hasStalled === true)
   return consumed.isOk() || failedFirst ? result : {...result, failure: consumed.error, isSinkFailure: true}
 }
 

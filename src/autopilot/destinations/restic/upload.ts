@@ -2,7 +2,7 @@ import {ok, okAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
-import type {FileQuery, Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
+import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../catalog/destination.js'
 import type {Async, Payload} from '../../catalog/payload.js'
 import type {Label, Receipt, Summary} from '../../catalog/records.js'
 import type {Target} from '../../settings/target.js'
@@ -12,7 +12,7 @@ import {signingKeyOf} from '../signing.js'
 import {copySnapshot} from './copy.js'
 import {collectFiles, FileListCache, modifiedFiles} from './file-list.js'
 import {writeFinal} from './immutable/write.js'
-import {FEW_CONNECTIONS} from './login.js'
+import {S3_CONNECTION_LIMIT} from './login.js'
 import {writeMirror} from './mirror/write.js'
 import type {OpenRepository} from './open.js'
 import {
@@ -31,7 +31,7 @@ import {
   withSignature,
   type SnapshotRecord,
 } from './snapshots.js'
-import {writeStream, writeTree, type Draft, type Writing} from './write.js'
+import {writeStream, writeTree, type Draft, type WriteContext} from './write.js'
 
 const KIB = 1024
 
@@ -81,7 +81,7 @@ function upload(
   const {damageCount} = integrity
   const uncommitted = new Set<string>()
   const fileLists = new FileListCache(autopilot.installation.cacheFolder, service)
-  const writing: Writing = {
+  const writing: WriteContext = {
     repository,
     service,
     label,
@@ -92,7 +92,7 @@ function upload(
   /** The stored snapshot. `draft` is absent if the snapshot was stored with its signature. */
   let stored: {record: SnapshotRecord; readonly draft?: Draft; readonly wasPresent?: boolean} | undefined
 
-  function write(payload: Payload): Async<Written> {
+  function write(payload: Payload): Async<WrittenData> {
     return safeTry(async function* () {
       const copy = yield* copySnapshot(writing, payload)
       if (copy !== undefined) {
@@ -217,5 +217,5 @@ function upload(
 
 function transferOptions({destination: {backup, bytesPerSecond}}: Target): string[] {
   const limit = bytesPerSecond === undefined ? [] : [`--limit-upload=${Math.max(1, Math.round(bytesPerSecond / KIB))}`]
-  return backup.repository?.startsWith('s3:') === true ? [...FEW_CONNECTIONS, ...limit] : limit
+  return backup.repository?.startsWith('s3:') === true ? [...S3_CONNECTION_LIMIT, ...limit] : limit
 }

@@ -44,9 +44,9 @@ const MAX_LISTED_DIRECTORIES = 100
  * Restores Go's default garbage collection while restic walks many small files. A low `GOGC` would cost a third more
  * CPU.
  */
-export const WALKING: RunOptions = {variables: {GOGC: '100'}}
+export const TREE_WALK_OPTIONS: RunOptions = {variables: {GOGC: '100'}}
 
-export interface Writing {
+export interface WriteContext {
   readonly repository: Repository
   readonly service: string
   readonly label: Label
@@ -87,12 +87,12 @@ interface BackupOutcome extends Outcome {
  * @param parent ID of a snapshot with a valid signature. restic copies unchanged files from its parent without reading
  * them, and would otherwise choose the newest snapshot, which anyone with the password can plant.
  */
-export function writeTree(writing: Writing, tree: FileTree, parent: string | undefined): Async<Draft> {
+export function writeTree(writing: WriteContext, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
     const {stagingFolder} = tree
     const selection = selectionOf(tree, writing.repository)
     const roots = stagingFolder === undefined ? tree.paths : [...tree.paths, METADATA_FOLDER]
-    const options = {...WALKING, ...defined({cwd: stagingFolder})}
+    const options = {...TREE_WALK_OPTIONS, ...defined({cwd: stagingFolder})}
 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
@@ -132,7 +132,7 @@ export function writeTree(writing: Writing, tree: FileTree, parent: string | und
 }
 
 /** Stores a stream as a single file. Fails with `check-failed` if a tar archive is truncated. */
-export function writeStream(writing: Writing, stream: Stream): Async<Draft> {
+export function writeStream(writing: WriteContext, stream: Stream): Async<Draft> {
   return safeTry(async function* () {
     let transfer: Transfer | undefined
     const feed = async (stdin: Writable): Promise<boolean> => {
@@ -195,7 +195,7 @@ async function send(stream: Stream, stdin: Writable): Promise<Transfer> {
 /**
  * Runs `restic backup`, which saves an unfinished snapshot unless there are `finalTags`. Fails like `Restic.attempt`.
  */
-export function backUp(writing: Writing, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
+export function backUp(writing: WriteContext, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
   const {label, repository, service, transferOptions, uncommitted} = writing
   let summary: BackupOutcome['summary']
   const changedDirectories = new Set<string>()
@@ -235,7 +235,7 @@ function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
  * Listing 100,000 files takes about as long as finding out that they have not changed.
  */
 function listSnapshot(
-  writing: Writing,
+  writing: WriteContext,
   outcome: BackupOutcome,
   roots: readonly string[],
   parent?: string,
@@ -273,7 +273,7 @@ function listSnapshot(
  * disappeared.
  */
 export function loadSnapshot(
-  {repository, uncommitted}: Writing,
+  {repository, uncommitted}: WriteContext,
   {summary}: BackupOutcome,
   onNode: (node: Node) => void,
   directories: readonly string[] = [],

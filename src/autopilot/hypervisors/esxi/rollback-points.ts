@@ -2,9 +2,9 @@ import {ok, okAsync, safeTry} from 'neverthrow'
 import {fail} from '../../../domain/failure.js'
 import type {Async} from '../../catalog/payload.js'
 import {timeOfRun} from '../../settings/run.js'
-import type {RollbackPoint, Undoer} from '../../settings/update.js'
+import type {RollbackPoint, RollbackProvider} from '../../settings/update.js'
 import {createSnapshot, removeSnapshot, revertToSnapshot, settledSnapshots, type VmSnapshot} from './api/snapshots.js'
-import {isRestricted} from './api/soap.js'
+import {isLicenseRestriction} from './api/soap.js'
 import {findVm, powerOn, type Vm} from './api/vms.js'
 import {inSession, type Context} from './context.js'
 
@@ -15,7 +15,7 @@ const WITHOUT_SNAPSHOT = 'To update without a rollback point, set update.snapsho
 /**
  * Returns rollback points based on ESXi snapshots. The snapshots exclude memory, so the guest boots after a rollback.
  */
-export function rollbackPoints(context: Context): Undoer {
+export function rollbackPoints(context: Context): RollbackProvider {
   const {esxi, settings} = context
   const withSnapshots = async <T>(work: (vm: Vm, snapshots: readonly VmSnapshot[]) => Async<T>) =>
     inSession(context, () =>
@@ -23,14 +23,14 @@ export function rollbackPoints(context: Context): Undoer {
     )
 
   return {
-    keep: (run) =>
+    createRollbackPoint: (run) =>
       withSnapshots((vm, snapshots) => {
         const point = pointOf(run)
         if (snapshots.some(({name}) => name === point.id)) return okAsync(point)
         const description = 'The state before an update. The homelab autopilot removes this snapshot.'
         return createSnapshot(esxi, vm, {name: point.id, description, quiesce: false})
           .map(() => point)
-          .mapErr((failed) => (isRestricted(failed) ? {...failed, hint: WITHOUT_SNAPSHOT} : failed))
+          .mapErr((failed) => (isLicenseRestriction(failed) ? {...failed, hint: WITHOUT_SNAPSHOT} : failed))
       }),
     rollBack: ({id}) =>
       withSnapshots((vm, snapshots) =>
@@ -42,12 +42,12 @@ export function rollbackPoints(context: Context): Undoer {
           return ok()
         }),
       ),
-    waysBack: () =>
+    rollbackPoints: () =>
       withSnapshots((_, snapshots) => {
         const runs = snapshots.flatMap(({name}) => NAME.exec(name)?.[1] ?? [])
         return okAsync(runs.map((run) => pointOf(run)).sort((a, b) => b.time - a.time))
       }),
-    forget: ({id}) =>
+    deleteRollbackPoint: ({id}) =>
       withSnapshots((vm, snapshots) => {
         const snapshot = snapshots.find(({name}) => name === id)
         return snapshot === undefined ? okAsync() : removeSnapshot(esxi, vm, snapshot)

@@ -10,7 +10,7 @@ const FIRMWARE_FOLDERS = ['/usr/share', '/usr/lib', '/nix/store', '/run/libvirt/
 const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
 
 /** The host resources that a new guest may use. None of these values come from the backup. */
-export interface Allowance {
+export interface AllowedResources {
   /** The folder with the files of the guest. */
   readonly folder: string
   /** The firmware files of the original, which may be outside of the usual folders. */
@@ -23,7 +23,7 @@ export interface Allowance {
  * The rule for one XML element. `contents` allows the element with everything in it. Otherwise, each child needs its
  * own rule.
  */
-type Rule = 'contents' | ((element: Element, allowance: Allowance) => boolean)
+type Rule = 'contents' | ((element: Element, allowance: AllowedResources) => boolean)
 
 const always: Rule = () => true
 const hasType = (element: Element, ...types: readonly string[]): boolean =>
@@ -33,17 +33,17 @@ const ofType =
   (element) =>
     hasType(element, ...types)
 
-function isOwn(path: string | null | undefined, {folder}: Allowance): boolean {
+function isOwn(path: string | null | undefined, {folder}: AllowedResources): boolean {
   return typeof path === 'string' && posix.dirname(path) === folder
 }
 
-function isFirmware(path: string | null | undefined, {firmware}: Allowance): boolean {
+function isFirmware(path: string | null | undefined, {firmware}: AllowedResources): boolean {
   // Without a path, libvirt chooses the firmware.
   if (!path || firmware.includes(path)) return true
   return path === posix.normalize(path) && FIRMWARE_FOLDERS.some((folder) => isWithin(path, folder))
 }
 
-function isConsole(element: Element, allowance: Allowance): boolean {
+function isConsole(element: Element, allowance: AllowedResources): boolean {
   if (hasType(element, 'file')) return isOwn(attribute(find(element, 'source'), 'path'), allowance)
   return hasType(element, 'pty') && !allowance.isIsolated
 }
@@ -115,7 +115,7 @@ const RULES = new Map<string, Rule>([
 const DEVICE_DETAIL = /^devices\/[^/]+\/(?:address|alias|boot)$/
 
 /** Returns the outermost elements of a definition that are not known to be harmless. */
-export function forbiddenElements(parent: Element, allowance: Allowance, parentPath = ''): Element[] {
+export function forbiddenElements(parent: Element, allowance: AllowedResources, parentPath = ''): Element[] {
   return childrenOf(parent).flatMap((element) => {
     // The images of a backing chain are nested in each other, and all have the same rules.
     const path = parentPath.replace(/backingStore\/$/, '') + element.nodeName

@@ -2,7 +2,7 @@ import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {describeElement, forbiddenElements, type Allowance} from './allow-list.js'
+import {describeElement, forbiddenElements, type AllowedResources} from './allow-list.js'
 import {unsupported, unusable, type ArchivedImage, type DomainArchive} from './archive.js'
 import {
   AGENT_CHANNEL,
@@ -24,7 +24,7 @@ const TPM_FILE = /^(?:tpm2\/|tpm1\.2\/)?tpm2?-\d\d\.[a-z]+$/
 export const CONSOLE_LOG = 'console.log'
 
 /** The properties of a new guest that do not come from the backup. */
-export interface NewGuest extends Allowance {
+export interface NewGuest extends AllowedResources {
   readonly name: string
   readonly uuid: string
   /** Where libvirt looks for the TPM state of this UUID. */

@@ -132,7 +132,7 @@ export function createGuest(host: LibvirtHost, guest: NewGuest, data: BackupData
     append(placeholder, 'uuid', {}, uuid)
     addMark(placeholder, {folder, run})
     const created = await host.define(placeholder).andThen(() => fill(host, guest, data, run))
-    if (created.isErr()) await deleteGuest(host.lasting(), name)
+    if (created.isErr()) await deleteGuest(host.uninterruptible(), name)
     return created
   })
 }

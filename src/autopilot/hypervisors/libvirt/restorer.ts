@@ -3,7 +3,7 @@ import {failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
-import type {RestoreContext, Restored, RestorePlan, Restorer, RestoreRequest} from '../../catalog/restorer.js'
+import type {RestoreContext, RestoreResult, RestorePlan, Restorer, RestoreRequest} from '../../catalog/restorer.js'
 import {shortBackupId} from '../../catalog/selection.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {domainFileRestorer} from './in-place.js'
@@ -50,7 +50,7 @@ export function domainRestorer(
     })
   }
 
-  function restore(request: RestoreRequest, context: RestoreContext): Async<Restored> {
+  function restore(request: RestoreRequest, context: RestoreContext): Async<RestoreResult> {
     if (request.inPlace || request.target !== undefined) return files.restore(request, context)
     const {before, restored} = context.progress
     return safeTry(async function* () {

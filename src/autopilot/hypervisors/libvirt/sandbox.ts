@@ -5,7 +5,7 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
-import type {Baseline, Sandbox, TestGuest} from '../../catalog/restorer.js'
+import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../catalog/restorer.js'
 import {notTestable} from '../../catalog/test-outcome.js'
 import {isShellRefused} from '../../programs/guest-programs.js'
 import {testGuestName} from '../../settings/known-guest.js'
@@ -61,9 +61,9 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
     })
   }
 
-  function prepare(): Async<Baseline> {
-    const unknown: Baseline = {failedUnits: [], shell: 'unknown'}
-    return safeTry<Baseline, Failure>(async function* () {
+  function prepare(): Async<OriginalGuestFacts> {
+    const unknown: OriginalGuestFacts = {failedUnits: [], shell: 'unknown'}
+    return safeTry<OriginalGuestFacts, Failure>(async function* () {
       const definition = yield* original.persistentIfExists()
       if (definition === undefined) return ok(unknown)
       if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'the VM has no guest agent'})

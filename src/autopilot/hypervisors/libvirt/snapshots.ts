@@ -5,7 +5,7 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Limitation} from '../../settings/limitation.js'
 import {timeOfRun} from '../../settings/run.js'
-import type {RollbackPoint, Undoer} from '../../settings/update.js'
+import type {RollbackPoint, RollbackProvider} from '../../settings/update.js'
 import {disksOf, emulatedTpmOf, nvramOf, setImages} from './definition.js'
 import {firmwareStateOf} from './inventory.js'
 import {
@@ -61,16 +61,16 @@ export function allowsInternalSnapshot(definition: Element): boolean {
 }
 
 /** Undoes the updates of a domain: with an internal snapshot if that covers everything, and otherwise with overlays. */
-export function domainSnapshots(domain: Domain): Undoer {
+export function domainSnapshots(domain: Domain): RollbackProvider {
   const isInternal = ({run}: RollbackPoint): Async<boolean> => internalRuns(domain).map((runs) => runs.includes(run))
   return {
-    keep: async (run) => keep(domain, run),
-    waysBack: async () => rollbackPoints(domain),
+    createRollbackPoint: async (run) => keep(domain, run),
+    rollbackPoints: async () => rollbackPoints(domain),
     rollBack: async (point) =>
       isInternal(point).andThen((internal) =>
         internal ? revertInternal(domain, point) : revertOverlays(domain, point),
       ),
-    forget: async (point) => isInternal(point).andThen((internal) => forget(domain, point, internal)),
+    deleteRollbackPoint: async (point) => isInternal(point).andThen((internal) => forget(domain, point, internal)),
   }
 }
 

@@ -26,8 +26,8 @@ export class LibvirtHost {
   ) {}
 
   /** Returns the same host with programs that continue after an interruption. */
-  lasting(): LibvirtHost {
-    return new LibvirtHost(this.host, this.programs.lasting())
+  uninterruptible(): LibvirtHost {
+    return new LibvirtHost(this.host, this.programs.uninterruptible())
   }
 
   /** Runs a constant shell script, in which `virsh` is connected. All variable data belongs in `args` or `input`. */

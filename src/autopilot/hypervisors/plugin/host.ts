@@ -54,7 +54,7 @@ export class PluginHost {
 
   /** Runs work that must be completed even after an interruption. */
   uninterrupted<T>(work: (host: PluginHost) => Async<T>): Async<T> {
-    const host = new PluginHost(this.plugin, this.programs.lasting())
+    const host = new PluginHost(this.plugin, this.programs.uninterruptible())
     return new ResultAsync(this.programs.finish(Promise.resolve(work(host))))
   }
 

@@ -3,7 +3,13 @@ import {err, ok, okAsync, safeTry} from 'neverthrow'
 import {fail, failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {Async} from '../../catalog/payload.js'
-import type {RestoreContext, Restored, RestoreFailure, RestorePlan, RestoreRequest} from '../../catalog/restorer.js'
+import type {
+  RestoreContext,
+  RestoreResult,
+  RestoreFailure,
+  RestorePlan,
+  RestoreRequest,
+} from '../../catalog/restorer.js'
 import {shortBackupId, UNSIGNED} from '../../catalog/selection.js'
 import {TEMPORARY_GUEST} from '../../programs/plugin.js'
 import {tarOf} from '../../sources/unpack.js'
@@ -59,7 +65,11 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
 }
 
 /** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
-export function restoreGuest(subject: PluginGuest, request: RestoreRequest, context: RestoreContext): Async<Restored> {
+export function restoreGuest(
+  subject: PluginGuest,
+  request: RestoreRequest,
+  context: RestoreContext,
+): Async<RestoreResult> {
   const {guest, host} = subject
   const {before, restored, staged} = context.progress
   const {inPlace} = request
@@ -106,8 +116,12 @@ export function restoreGuest(subject: PluginGuest, request: RestoreRequest, cont
 function finish(
   subject: PluginGuest,
   request: RestoreRequest,
-  {restored, staged, wasRunning}: {readonly staged: string; readonly restored: Restored; readonly wasRunning: boolean},
-): Async<Restored> {
+  {
+    restored,
+    staged,
+    wasRunning,
+  }: {readonly staged: string; readonly restored: RestoreResult; readonly wasRunning: boolean},
+): Async<RestoreResult> {
   const {guest, host} = subject
   const started = wasRunning ? host.power(guest, 'start') : okAsync()
   return started
@@ -178,7 +192,12 @@ async function abandon({guest, host}: PluginGuest, start: boolean): Promise<Rest
   }
 }
 
-function resultOf({guest, service}: PluginGuest, {backup}: RestoreRequest, name: string, isRunning: boolean): Restored {
+function resultOf(
+  {guest, service}: PluginGuest,
+  {backup}: RestoreRequest,
+  name: string,
+  isRunning: boolean,
+): RestoreResult {
   const state = [isRunning ? 'running' : 'stopped', ...(name === guest ? [] : ['without a network'])].join(', ')
   const details = {service, backup: backup.id, time: new Date(backup.time).toISOString(), guest: name}
   return {...details, summary: `${name} restored from ${shortBackupId(backup.id)}, ${state}`}
@@ -189,11 +208,11 @@ function dropReplaced(
   {guest, host}: PluginGuest,
   {backup, inPlace}: RestoreRequest,
   staged: string,
-  restored: Restored,
-): Async<Restored> {
+  restored: RestoreResult,
+): Async<RestoreResult> {
   const replaced = replacedName(guest, staged)
   const saved = new Set(backup.components?.flatMap(({leftOut, name}) => (leftOut === undefined ? name : [])))
-  const kept = (reason: string): Restored => ({
+  const kept = (reason: string): RestoreResult => ({
     ...restored,
     warnings: [`the previous guest is kept as ${replaced}, because ${reason}`],
   })

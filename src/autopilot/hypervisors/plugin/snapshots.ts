@@ -2,18 +2,18 @@ import {ok, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Async} from '../../catalog/payload.js'
 import {timeOfRun} from '../../settings/run.js'
-import type {RollbackPoint, Undoer} from '../../settings/update.js'
+import type {RollbackPoint, RollbackProvider} from '../../settings/update.js'
 import {FEATURES, type PluginHost} from './host.js'
 
 const SNAPSHOT = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
 /** Uses the snapshots of a plugin's hypervisor as rollback points. Snapshots with other names are never touched. */
-export function pluginSnapshots(host: PluginHost, guest: string): Undoer {
+export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvider {
   const list = (): Async<string[]> => host.call('snapshots', {guest}).map(({snapshots}) => snapshots)
   const exists = (snapshot: string): Async<boolean> => list().map((names) => names.includes(snapshot))
 
   return {
-    async keep(run): Promise<Result<RollbackPoint, Failure>> {
+    async createRollbackPoint(run): Promise<Result<RollbackPoint, Failure>> {
       const point = rollbackPoint(run)
       const snapshot = point.id
       return safeTry(async function* () {
@@ -32,7 +32,7 @@ export function pluginSnapshots(host: PluginHost, guest: string): Undoer {
     rollBack: async ({id: snapshot}) =>
       host.call('snapshot_revert', {guest, snapshot}).andThen(() => host.power(guest, 'start')),
 
-    waysBack: async () =>
+    rollbackPoints: async () =>
       list().map((names) =>
         names
           .flatMap((name) => SNAPSHOT.exec(name)?.[1] ?? [])
@@ -40,7 +40,7 @@ export function pluginSnapshots(host: PluginHost, guest: string): Undoer {
           .sort((a, b) => b.time - a.time),
       ),
 
-    forget: async ({id: snapshot}) =>
+    deleteRollbackPoint: async ({id: snapshot}) =>
       host
         .call('snapshot_delete', {guest, snapshot})
         .andThen(() => exists(snapshot))

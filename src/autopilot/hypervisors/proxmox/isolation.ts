@@ -59,7 +59,7 @@ export function passthroughKeys(type: GuestType, config: Config): string[] {
  * Returns options for the restore request that replace real USB and serial devices by virtual ones. Proxmox VE checks privileges
  * after it has merged them into the saved configuration, so a token can restore such a VM (qemu-server, `restore_merge_config`).
  */
-export function standIns(type: GuestType, saved: Config): Record<string, string> {
+export function virtualDeviceOverrides(type: GuestType, saved: Config): Record<string, string> {
   const replaced = passthroughKeys(type, saved).filter((key) => /^(?:usb|serial)\d+$/.test(key))
   return Object.fromEntries(replaced.map((key) => [key, key.startsWith('usb') ? 'spice' : 'socket']))
 }

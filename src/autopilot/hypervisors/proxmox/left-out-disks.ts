@@ -11,7 +11,7 @@ import {MappingRepository} from '../../../repositories/cluster/mappings.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PhysicalDiskRepository} from '../../../repositories/node/disks.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {following} from '../../../services/lookup/follow-guest.js'
+import {followingMigration} from '../../../services/lookup/follow-guest.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Component} from '../../settings/component.js'
@@ -35,7 +35,7 @@ export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   return safeTry(async function* () {
     // Follow the guest in case it has migrated since its backup began. Use the current configuration, because vzdump
     // ignores pending changes.
-    const [current, pending] = yield* await following(pve.repository(Inventory), guest, (located) =>
+    const [current, pending] = yield* await followingMigration(pve.repository(Inventory), guest, (located) =>
       ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
     )
     const controllers = await passedThroughControllers(pve, guest, current)

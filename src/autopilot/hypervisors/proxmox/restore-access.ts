@@ -1,6 +1,6 @@
 import {ok, safeTry} from 'neverthrow'
 import {settingNames} from '../../../domain/backup/root-settings.js'
-import {beyondLogin, rootObstacle, SSH_UNCONFIRMED} from '../../../services/backup/restore-route.js'
+import {settingsNeedingRoot, rootObstacle, SSH_UNCONFIRMED} from '../../../services/backup/restore-route.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {RestoreDemand, Unrestorable} from '../../catalog/source.js'
 import {deployAllows} from '../../settings/settings.js'
@@ -28,7 +28,7 @@ export async function unrestorableGuests(
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)
     for (const {rootSettings, service} of demands.filter((demand) => isExpected(demand))) {
-      const needs = yield* beyondLogin(pve, rootSettings)
+      const needs = yield* settingsNeedingRoot(pve, rootSettings)
       const guest = (await reads.guest(service)).unwrapOr(undefined)
       const node = online.find((name) => name === guest?.node) ?? online[0]
       if (needs.length === 0 || node === undefined) continue

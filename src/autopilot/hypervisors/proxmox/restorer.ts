@@ -4,13 +4,13 @@ import {settingNames} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
-import {beyondLogin, type NodeShell} from '../../../services/backup/restore-route.js'
+import {settingsNeedingRoot, type NodeShell} from '../../../services/backup/restore-route.js'
 import {restoredText, restoreSteps, rootSteps} from '../../../services/backup/restore-text.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import type {
   RestoreContext,
-  Restored,
+  RestoreResult,
   RestoreFailure,
   RestorePlan,
   Restorer,
@@ -76,7 +76,7 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
     const over = overwritten === undefined ? '' : ` over ${guestLabel(overwritten)}`
     const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
-    const needs = yield* beyondLogin(pve, recorded)
+    const needs = yield* settingsNeedingRoot(pve, recorded)
     const text = [
       `would upload ${backup.volume} to the cluster, and restore it${over}`,
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
@@ -128,7 +128,7 @@ function restore(
   service: ServiceSettings,
   request: RestoreRequest,
   context: RestoreContext,
-): Async<Restored> {
+): Async<RestoreResult> {
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const {recovery} = request

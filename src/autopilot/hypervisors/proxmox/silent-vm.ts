@@ -6,7 +6,7 @@ import {Service} from '../../../services/service.js'
 import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../boot-watch.js'
 
 /** Watches VMs without a guest agent, in which no program can be run. */
-export class SilentVms extends Service {
+export class AgentlessVms extends Service {
   /** Waits until the serial console of a started VM shows a login, or it has run for a while. Returns what was seen. */
   async watch(vm: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
     const end = new AbortController()
@@ -42,7 +42,7 @@ export class SilentVms extends Service {
     const consoles = this.pve.service(ConsoleService)
     const nothing = (): void => {}
     await consoles.openGuest(vm).andThen((waiting) =>
-      consoles.visit(
+      consoles.attach(
         waiting,
         {
           begin: () => nothing,

@@ -3,7 +3,7 @@ import {FAILED_UNITS_IF_SYSTEMD, nodeCommand, type NodeCommand} from '../../../d
 import type {Async} from '../../catalog/payload.js'
 import {notTestable} from '../../catalog/test-outcome.js'
 import {RESTORE_TASKS, testGuestName, testGuestTags, testRunOf} from '../../settings/known-guest.js'
-import {connections, passthroughKeys, standIns} from './isolation.js'
+import {connections, passthroughKeys, virtualDeviceOverrides} from './isolation.js'
 import {guestSelector, type RestoreTestSettings, type ServiceSettings} from '../../settings/settings.js'
 import {defined} from '../../../domain/defined.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
@@ -16,21 +16,21 @@ import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {BackupRestoreService} from '../../../services/backup/restore.js'
-import {isRootLogin, setWords} from '../../../services/backup/restore-route.js'
+import {isRootLogin, setArgv} from '../../../services/backup/restore-route.js'
 import {ConfigService} from '../../../services/guest-config/config.js'
 import {DeleteService} from '../../../services/guest/delete.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {following} from '../../../services/lookup/follow-guest.js'
+import {followingMigration} from '../../../services/lookup/follow-guest.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import {Service} from '../../../services/service.js'
 import {AgentService} from '../../../services/shell/agent.js'
 import {TaskListService} from '../../../services/task/list.js'
 import {TaskService} from '../../../services/task/tasks.js'
 import {asRoot, GuestPrograms, isShellRefused, type GuestAccess} from '../../programs/guest-programs.js'
-import type {Baseline} from '../../catalog/restorer.js'
+import type {OriginalGuestFacts} from '../../catalog/restorer.js'
 import {applyPendingTags, pendingTags} from './pending-tags.js'
-import {SilentVms} from './silent-vm.js'
+import {AgentlessVms} from './silent-vm.js'
 
 const MAX_TASKS = 1000
 const AGENT_ON = /^1\b|\benabled=1\b/
@@ -97,9 +97,9 @@ export class TestGuests extends Service {
   }
 
   /** Inspects the original guest, which may be stopped or deleted. */
-  async original(service: ServiceSettings): Promise<Baseline> {
+  async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
     // Containers need no guest agent, so a test container must be able to run commands even if the original is stopped.
-    const unseen: Baseline = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
+    const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
     const guest = found.value
@@ -119,7 +119,7 @@ export class TestGuests extends Service {
 
   /** Watches a started VM in which no program can be run. */
   watch(guest: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
-    return this.pve.service(SilentVms).watch({...guest, status: 'running'}, signal)
+    return this.pve.service(AgentlessVms).watch({...guest, status: 'running'}, signal)
   }
 
   /**
@@ -171,7 +171,12 @@ export class TestGuests extends Service {
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
         // Turn off protection, or the guest could not be deleted after the test.
-        options: {...standIns(type, saved), ...label, protection: '0', ...(silent && {serial0: 'socket'})},
+        options: {
+          ...virtualDeviceOverrides(type, saved),
+          ...label,
+          protection: '0',
+          ...(silent && {serial0: 'socket'}),
+        },
       },
     })
     const done = await plan.asyncAndThen((checked) => checked.apply(this.access.waitOptions()))
@@ -231,7 +236,7 @@ export class TestGuests extends Service {
         .andThen((removal) => removal.apply(access.waitOptions()))
         .orElse((failed) =>
           failed.kind === 'permission'
-            ? onNode(setWords(guest.type, guest.vmid, {delete: options.join(',')}))
+            ? onNode(setArgv(guest.type, guest.vmid, {delete: options.join(',')}))
             : err(failed),
         )
         .map(() => undefined)
@@ -271,7 +276,7 @@ export class TestGuests extends Service {
    * reused its VMID.
    */
   async delete(guest: Guest): Promise<Result<void, Failure>> {
-    const read = await following(this.cluster, guest, (current) => this.guests.config(current))
+    const read = await followingMigration(this.cluster, guest, (current) => this.guests.config(current))
     if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
     const tags = parseTags(String(read.value['tags'] ?? ''))
     if (guest.tags.some((tag) => !tags.includes(tag))) return ok(undefined)

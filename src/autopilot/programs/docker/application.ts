@@ -4,7 +4,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from '../program.js'
 import type {ComposeInvocation, Container} from './compose-project.js'
 import {locateProject, membersOf, renderProject, type ComposeProject} from './compose.js'
-import {inspectContainers, parsed} from './containers.js'
+import {inspectContainers, parseDockerJson} from './containers.js'
 
 /** The settings of a Docker service. It has either `compose` or `container`. */
 export interface DockerService {
@@ -122,7 +122,7 @@ export async function inspectVolumes(
   if (names.length === 0) return ok([])
   const printed = await programs.run({command: 'docker', args: ['volume', 'inspect', ...names], host})
   return printed
-    .andThen((text) => parsed(text, volumesSchema))
+    .andThen((text) => parseDockerJson(text, volumesSchema))
     .map((volumes) =>
       volumes.map(({Driver, Labels, Mountpoint, Name, Options}) => {
         const isBind = Options?.['o']?.split(',').some((option) => option === 'bind' || option === 'rbind') === true

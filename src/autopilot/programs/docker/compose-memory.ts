@@ -4,7 +4,7 @@ import path from 'node:path'
 import * as z from 'zod/mini'
 import {addressOf, type Programs} from '../program.js'
 import type {ComposeInvocation, ComposeLocation} from './compose-project.js'
-import {parsed} from './containers.js'
+import {parseDockerJson} from './containers.js'
 
 const strings = z.array(z.string())
 const memorySchema = z.object({
@@ -34,10 +34,10 @@ export interface ProjectMemory {
 }
 
 /** Returns the saved state of a Compose project, or an empty object if the record is missing or damaged. */
-export function recall(location: ComposeLocation, programs: Programs): ProjectMemory {
+export function loadProjectMemory(location: ComposeLocation, programs: Programs): ProjectMemory {
   const file = fileOf(location, programs)
   try {
-    return file === undefined ? {} : parsed(fs.readFileSync(file, 'utf8'), memorySchema).unwrapOr({})
+    return file === undefined ? {} : parseDockerJson(fs.readFileSync(file, 'utf8'), memorySchema).unwrapOr({})
   } catch {
     return {}
   }
@@ -47,9 +47,9 @@ export function recall(location: ComposeLocation, programs: Programs): ProjectMe
  * Updates the saved state of a Compose project. Never fails, because an unwritable state folder must not prevent a
  * backup.
  */
-export function remember(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
+export function saveProjectMemory(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
   const file = fileOf(location, programs)
-  const before = recall(location, programs)
+  const before = loadProjectMemory(location, programs)
   const text = JSON.stringify({...before, ...seen})
   if (file === undefined || text === JSON.stringify(before)) return
   const temporary = `${file}.${randomUUID()}`

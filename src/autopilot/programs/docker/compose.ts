@@ -5,7 +5,7 @@ import {query} from '../paths.js'
 import type {Program, Programs, RemoteHost} from '../program.js'
 import {enabledProfiles, mountOverride, servicesOf} from './compose-config.js'
 import {notInstalled, optionsOf, programOf, runConfig} from './compose-command.js'
-import {recall, remember} from './compose-memory.js'
+import {loadProjectMemory, saveProjectMemory} from './compose-memory.js'
 import {
   serviceMounts,
   type ComposeInvocation,
@@ -93,7 +93,7 @@ export async function locateProject(
 
     const byPath = type === 'file' ? {folder: posix.dirname(path), files: [path]} : {folder: path, files: []}
     const byDefault = {name: project ?? '', ...byPath, envFiles: [], profiles: []}
-    const {invocation = byDefault} = recall(location, programs)
+    const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
     // If only a default Compose file is missing, assume it was renamed while the project was down. Any resulting change
@@ -114,7 +114,7 @@ function choose(
   realPath: string,
 ): Result<LabeledInvocation | undefined, Failure> {
   const named = labeled.filter(({invocation}) => project === undefined || invocation.name === project)
-  const here = named.filter(({places}) => places.includes(path) || places.includes(realPath))
+  const here = named.filter(({matchingPaths}) => matchingPaths.includes(path) || matchingPaths.includes(realPath))
   const names = [...new Set(here.map(({invocation}) => invocation.name))].sort()
   if (names.length > 1) {
     return fail('config-invalid', `several Compose projects were started from ${path}: ${names.join(', ')}`, {
@@ -192,7 +192,7 @@ function rememberStart(
   containers: readonly Container[],
   programs: Programs,
 ): void {
-  const before = recall(location, programs)
+  const before = loadProjectMemory(location, programs)
   // Keep the saved mounts of services without a container, because a health check may run in the middle of `docker
   // compose down`.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
@@ -201,7 +201,7 @@ function rememberStart(
   const mounts = [...serviceMounts(containers), ...kept].sort((a, b) =>
     JSON.stringify(a).localeCompare(JSON.stringify(b)),
   )
-  remember(location, {invocation, mounts}, programs)
+  saveProjectMemory(location, {invocation, mounts}, programs)
 }
 
 /**

@@ -89,10 +89,10 @@ export async function inspectContainers(
 ): Promise<Result<Container[], Failure>> {
   return safeTry(async function* () {
     const words = filters.flatMap((filter) => ['--filter', filter])
-    const containers = yield* parsed(yield* await runDocker(INSPECT, words, host, programs), containersSchema)
+    const containers = yield* parseDockerJson(yield* await runDocker(INSPECT, words, host, programs), containersSchema)
     const ids = [...new Set(containers.map(({Image}) => Image))]
     const printed = ids.length === 0 ? '' : yield* await runDocker(INSPECT_IMAGES, ids, host, programs)
-    const images = yield* parsed(printed || '[]', imagesSchema)
+    const images = yield* parseDockerJson(printed || '[]', imagesSchema)
     const inherited = new Map(images.map(({Config, Id}) => [Id, Config?.Labels]))
     return ok(containers.map((container) => toContainer(container, inherited.get(container.Image) ?? {})))
   })
@@ -164,7 +164,7 @@ export async function runDocker(
 }
 
 /** Parses and validates JSON output from Docker. Fails with `unexpected` if it does not match the schema. */
-export function parsed<T>(text: string, schema: z.ZodMiniType<T>): Result<T, Failure> {
+export function parseDockerJson<T>(text: string, schema: z.ZodMiniType<T>): Result<T, Failure> {
   try {
     return ok(z.parse(schema, JSON.parse(text)))
   } catch {

@@ -7,7 +7,7 @@ import type {Programs} from '../program.js'
 import {parseComposeFile} from './compose-config.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './compose-project.js'
 import {containersOf, type ComposeProject} from './compose.js'
-import {parsed} from './containers.js'
+import {parseDockerJson} from './containers.js'
 import {DEFAULT_FILES} from './invocations.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
@@ -64,7 +64,7 @@ function lostVariables(
     const undefinedIn = yield* undefinedVariables(project, programs)
     const args = ['container', 'inspect', '--format', '{{json .Config.Env}}', ...containers.map(({id}) => id)]
     const printed = yield* await programs.run({command: 'docker', args, host: project.host})
-    const environments = yield* parsed(`[${printed.trim().split('\n').join(',')}]`, environmentsSchema)
+    const environments = yield* parseDockerJson(`[${printed.trim().split('\n').join(',')}]`, environmentsSchema)
     const changes = containers.flatMap((container, index) => {
       const service = project.services.find(({name}) => name === container.service)
       if (service === undefined) return []

@@ -34,7 +34,7 @@ export interface LabeledInvocation {
   /** The files named in the container's Compose labels that do not exist on the host. */
   readonly missing: readonly string[]
   /** The folders and files by which a service's `compose` setting can refer to this project. */
-  readonly places: readonly string[]
+  readonly matchingPaths: readonly string[]
 }
 
 /**
@@ -105,7 +105,7 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
         ...(files.length === 0 ? defaults.slice(0, 1) : []),
         ...[...files, ...envFiles].filter((file) => !isFile(file)),
       ],
-      places: [...folders, ...folders.map((path) => probe(path)), ...labeled, ...realFiles],
+      matchingPaths: [...folders, ...folders.map((path) => probe(path)), ...labeled, ...realFiles],
     }
   }
 

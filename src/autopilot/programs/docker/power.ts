@@ -2,7 +2,7 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Programs} from '../program.js'
 import {readApplication, type Application, type DockerService} from './application.js'
-import {recall, remember} from './compose-memory.js'
+import {loadProjectMemory, saveProjectMemory} from './compose-memory.js'
 import type {Container} from './compose-project.js'
 import {checkMounts} from './drift.js'
 
@@ -19,7 +19,7 @@ export function stopApplication(service: DockerService, programs: Programs): Res
     const running = containers.filter((container) => isRunning(container))
     if (running.length === 0) return ok()
     if (project !== undefined) {
-      remember(project, {stopped: running.map(({name}) => name)}, programs)
+      saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
       // Compose stops the services in the order of their dependencies.
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
     }
@@ -38,7 +38,7 @@ export function startApplication(service: DockerService, programs: Programs): Re
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
     const {containers, host, project} = application
-    const {mounts = [], stopped = []} = project === undefined ? {} : recall(project, programs)
+    const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
     if (project !== undefined) {
       const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
       yield* checkMounts(project, removed)
@@ -56,7 +56,7 @@ export function startApplication(service: DockerService, programs: Programs): Re
       if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
     }
 
-    if (project !== undefined) remember(project, {stopped: []}, programs)
+    if (project !== undefined) saveProjectMemory(project, {stopped: []}, programs)
     return ok()
   })
 }

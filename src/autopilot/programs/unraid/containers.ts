@@ -101,7 +101,7 @@ export function recreateContainer(
   return safeTry(async function* () {
     const before = yield* findContainer(server, name)
     // Let Unraid's script finish even after an interruption, because stopping it midway can leave no container at all.
-    const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.lasting())
+    const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.uninterruptible())
     yield* await server.programs.finish(running)
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
 import {defined} from '../../../domain/defined.js'
-import {leavesOpen, type Failure} from '../../../domain/failure.js'
+import {isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
 import {CLUSTER} from '../../../domain/resource/firewall/format.js'
 import {isSwitchedOn} from '../../../domain/resource/firewall/steps.js'
 import {keyOf, type Desired} from '../../../domain/resource/resource.js'
@@ -125,7 +125,7 @@ class LenientRun {
       return this.apply([overriding(first, {disable: '1'})])
     }
 
-    if (leavesOpen(result.error)) return err(result.error)
+    if (isOutcomeUnknown(result.error)) return err(result.error)
     this.note(first, defined({message: `is not restored: ${message.replace(`${titleOf(first)}: `, '')}`, hint}))
     return ok(undefined)
   }
@@ -153,7 +153,7 @@ class LenientRun {
       const resource = wanted.find((candidate) => isAbout(report, candidate))
       if (resource === undefined) continue
       const [problem] = report.problems ?? []
-      if (report.action === 'unknown' && problem !== undefined && leavesOpen(failureOf(problem)))
+      if (report.action === 'unknown' && problem !== undefined && isOutcomeUnknown(failureOf(problem)))
         return err(failureOf(problem))
       if (report.action === 'none') {
         this.applied.set(keyOf(resource), report.title)

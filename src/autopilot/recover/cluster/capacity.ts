@@ -9,7 +9,7 @@ import {settingsOf} from './saved.js'
 import type {Target} from './target.js'
 import type {Note} from './types.js'
 
-export interface Findings {
+export interface CheckNotes {
   readonly problems: Note[]
   readonly warnings: Note[]
 }
@@ -17,8 +17,8 @@ export interface Findings {
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0)
 
 /** Compares the free space of each storage and the memory of each node with the sum of their guests. */
-export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}: Target): Findings {
-  const findings: Findings = {problems: [], warnings: []}
+export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}: Target): CheckNotes {
+  const findings: CheckNotes = {problems: [], warnings: []}
   for (const node of nodes) {
     const own = guests.filter(({plan}) => plan.node === node.name)
     const memoryBytes = sum(own.map((guest) => guest.memoryBytes))
@@ -74,7 +74,7 @@ const TO_CONFIGURE: readonly (readonly [string, string])[] = [
  * Checks the login's privileges. Missing privileges for restoring guests are problems; without the others, only some
  * settings are not restored. Fails with the failure of the permissions request.
  */
-export function checkPrivileges(reader: ClusterReader, login: string): ResultAsync<Findings, Failure> {
+export function checkPrivileges(reader: ClusterReader, login: string): ResultAsync<CheckNotes, Failure> {
   const missing = (needs: typeof TO_RESTORE, effect: string) =>
     safeTry(async function* () {
       const lacking: string[] = []

@@ -8,14 +8,14 @@ import {
 } from '../../../domain/resource/firewall/items.js'
 import {keyOf, type Desired} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Settings, type Value} from '../../../domain/resource/settings.js'
-import type {Saved} from './saved.js'
+import type {SavedResource} from './saved.js'
 
 /**
  * Converts saved resources for the apply engine. Resources with the same ID are merged, and lists keep all of their
  * current items.
  */
-export function toDesired(resources: readonly Saved[]): Desired[] {
-  const byKey = new Map<string, Saved>()
+export function toDesired(resources: readonly SavedResource[]): Desired[] {
+  const byKey = new Map<string, SavedResource>()
   for (const resource of resources) {
     const earlier = byKey.get(keyOf(resource))?.settings ?? {}
     // When resources are merged, the first one wins for settings that are not lists.

@@ -4,20 +4,20 @@ import type {Values} from '../../../domain/entry/kind.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
-import {settingsOf, type Saved} from './saved.js'
+import {settingsOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetNode} from './target.js'
 
 /** The hardware and mappings that are available to a guest on its new node. */
 export interface Host {
   readonly node: TargetNode
   /** The resource mappings of the new cluster, including those that the recovery creates. */
-  readonly mappings: readonly Saved[]
+  readonly mappings: readonly SavedResource[]
   readonly pathExists: PathProbe
   hasVolume(volume: string): Promise<boolean>
 }
 
 /** A device, folder or file that a line of a guest's configuration needs, and that the node lacks. */
-export interface Lack {
+export interface MissingResource {
   readonly reason: string
   /** True if the configuration line is kept anyway, because it is harmless or cannot be removed on its own. */
   readonly isKept?: boolean
@@ -27,7 +27,12 @@ export interface Lack {
 const VITAL_PCI_CLASS = /^0x0[126]/
 
 /** Returns what the node lacks for one line of a saved configuration, if anything. */
-export async function lackOf(type: GuestType, key: string, value: string, host: Host): Promise<Lack | undefined> {
+export async function missingResourceOf(
+  type: GuestType,
+  key: string,
+  value: string,
+  host: Host,
+): Promise<MissingResource | undefined> {
   const parts = parsePropertyString(value)
   const first = parts.get('') ?? parts.get('host') ?? parts.get('path') ?? parts.get('dirid') ?? ''
   if (/^hostpci\d+$/.test(key)) return missingPciDevice(first, parts.get('mapping'), host)
@@ -55,19 +60,19 @@ export async function lackOf(type: GuestType, key: string, value: string, host: 
 
 const isIsoVolume = (volume: string): boolean => /^[^:/]+:iso\//.test(volume)
 
-async function missingPath(path: string, {node, pathExists}: Host): Promise<Lack | undefined> {
+async function missingPath(path: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
   const exists = await pathExists(node.name, path)
   if (exists === true) return undefined
   return {reason: exists === false ? `${path} does not exist` : `${path} cannot be checked without SSH`}
 }
 
-async function missingVolumes(volumes: readonly string[], host: Host): Promise<Lack | undefined> {
+async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {
   for (const volume of volumes)
     if (storageOf(volume) !== undefined && !(await host.hasVolume(volume))) return {reason: `${volume} does not exist`}
   return undefined
 }
 
-async function missingRawMount(lines: string, {node, pathExists}: Host): Promise<Lack | undefined> {
+async function missingRawMount(lines: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
   for (const line of lines.split('\n')) {
     const [source = ''] = line.split(/\s+/)
     if (source.startsWith('/') && (await pathExists(node.name, source)) === false)
@@ -93,7 +98,7 @@ function pciDevices(address: string, {node}: Host): Values[] {
 
 const idOf = (vendor: unknown, product: unknown): string => `${String(vendor)}:${String(product)}`.replaceAll('0x', '')
 
-function missingPciDevice(addresses: string, mapping: string | undefined, host: Host): Lack | undefined {
+function missingPciDevice(addresses: string, mapping: string | undefined, host: Host): MissingResource | undefined {
   if (mapping !== undefined) {
     const isPresent = entriesOf('pci-mapping', mapping, host).some((entry) => {
       const [address = ''] = entry.get('path')?.split(';') ?? []
@@ -114,7 +119,7 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
   return undefined
 }
 
-function missingUsbDevice(address: string, mapping: string | undefined, host: Host): Lack | undefined {
+function missingUsbDevice(address: string, mapping: string | undefined, host: Host): MissingResource | undefined {
   const isPlugged = (name: string | undefined) =>
     host.node.usb.some(({busnum, prodid, usbpath, vendid}) =>
       [idOf(vendid, prodid), `${String(busnum)}-${String(usbpath)}`].includes(name?.toLowerCase() ?? ''),

@@ -4,7 +4,7 @@ import {isSwitchedOn} from '../../../domain/resource/firewall/steps.js'
 import {splitList, type Settings} from '../../../domain/resource/settings.js'
 import {isLoopback, parseIp} from '../../../domain/text/ip-address.js'
 import {managementOf, networksOf, overlaps} from './network.js'
-import {ofKind, patched, settingsOf, textOf, type Saved} from './saved.js'
+import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {Translation} from './settings.js'
 import type {TargetNode} from './target.js'
 import type {Note} from './types.js'
@@ -24,12 +24,12 @@ export interface Client {
 export function planHostFirewalls(
   {network, nodes, saved, target}: Translation,
   client: Client,
-): {items: Saved[]; rules: Saved[]; manual: Note[]} {
-  const isKept = ({id}: Saved) => Number(`node/${nodes.of(id.slice(5)).name}` === id)
+): {items: SavedResource[]; rules: SavedResource[]; manual: Note[]} {
+  const isKept = ({id}: SavedResource) => Number(`node/${nodes.of(id.slice(5)).name}` === id)
   const firewalls = ofKind(saved, 'firewall')
     .filter(({id}) => !id.startsWith('guest/'))
     .sort((a, b) => isKept(b) - isKept(a))
-    .map((firewall): Saved => {
+    .map((firewall): SavedResource => {
       const id = firewall.id === CLUSTER ? CLUSTER : `node/${nodes.of(firewall.id.slice(5)).name}`
       const rows = decodeItem(firewall.settings[RULES]).rows.map((rule) =>
         rule['iface'] === undefined ? rule : {...rule, iface: network.renamed(rule['iface'])},
@@ -66,7 +66,7 @@ export function firewallStaysOff(reason: string): Note {
  */
 function lockOutRisk(
   cluster: Settings,
-  firewalls: readonly Saved[],
+  firewalls: readonly SavedResource[],
   nodes: readonly TargetNode[],
   client: Client,
 ): string | undefined {

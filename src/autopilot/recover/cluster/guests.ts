@@ -14,20 +14,20 @@ import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {restoreRoute, type NodeShell} from '../../../services/backup/restore-route.js'
 import {guestIndex} from '../../../services/resource/guest/lookup.js'
 import {guestPath} from '../../../services/resource/guest/read.js'
-import {lackOf, type Host} from './devices.js'
+import {missingResourceOf, type Host} from './devices.js'
 import type {NodeMap} from './mapping.js'
 import type {NetworkPlan} from './network.js'
-import {settingsOf, type Saved} from './saved.js'
+import {settingsOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
-import type {GuestPlan, Mapped, Note, SavedGuest} from './types.js'
+import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
 
 export interface GuestContext {
   readonly reader: ClusterReader
   readonly nodes: NodeMap
   readonly storages: StoragePlan
   readonly network: NetworkPlan
-  readonly mappings: readonly Saved[]
+  readonly mappings: readonly SavedResource[]
   readonly pathExists: PathProbe
   readonly ssh: NodeShell | undefined
 }
@@ -35,7 +35,7 @@ export interface GuestContext {
 export interface PlannedGuest {
   readonly guest: SavedGuest
   readonly plan: GuestPlan
-  readonly mapping: readonly Mapped[]
+  readonly mapping: readonly NameMapping[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
   /** The volumes that the restore still has to allocate, with their new storages. */
@@ -163,7 +163,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
   const manual: Note[] = []
   const without: string[] = []
   for (const [key, value] of Object.entries(values)) {
-    const lack = await lackOf(guest.type, key, value, host)
+    const lack = await missingResourceOf(guest.type, key, value, host)
     if (lack === undefined) continue
     if (lack.isKept === true) {
       manual.push({subject, message: `needs ${key}, but ${lack.reason}`})

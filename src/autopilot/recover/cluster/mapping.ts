@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {TargetNode} from './target.js'
-import type {Mapped, MappedKind} from './types.js'
+import type {NameMapping, MappedKind} from './types.js'
 
 export type Names = Readonly<Record<MappedKind, readonly string[]>>
 
@@ -58,7 +58,7 @@ const listOf = (names: readonly string[]): string => [...new Set(names)].sort().
 
 /** The new node of each old node. */
 export interface NodeMap {
-  readonly mapping: readonly Mapped[]
+  readonly mapping: readonly NameMapping[]
   /** Returns the new node for an old one. For an unknown or empty name, that is the node with the most memory. */
   of(old: string): TargetNode
 }
@@ -79,7 +79,7 @@ export function mapNodes(
   const of = (name: string) => named(chosen.get(name) ?? name) ?? spare[missing.indexOf(name) % spare.length] ?? largest
   const mapping = old
     .filter((name) => of(name).name !== name)
-    .map((from): Mapped => {
+    .map((from): NameMapping => {
       const reason = chosen.has(from) ? CHOSEN : 'the new cluster has no online node with this name'
       return {kind: 'node', from, to: of(from).name, reason}
     })

@@ -3,9 +3,9 @@ import {nodeOf} from '../../../domain/resource/network/interface-rules.js'
 import {applyPatch, splitList, type Settings} from '../../../domain/resource/settings.js'
 import {contains, parseCidr} from '../../../domain/text/ip-address.js'
 import {CHOSEN, type NodeMap} from './mapping.js'
-import {ofKind, textOf, type Saved} from './saved.js'
+import {ofKind, textOf, type SavedResource} from './saved.js'
 import type {Target, TargetNode} from './target.js'
-import type {Mapped, Note} from './types.js'
+import type {NameMapping, Note} from './types.js'
 
 type Interfaces = ReadonlyMap<string, Settings>
 
@@ -61,12 +61,12 @@ export function overlaps(first: string, second: string): boolean {
  * bridge to the new one, or with `--map`.
  */
 export class NetworkPlan {
-  readonly mapping: Mapped[] = []
+  readonly mapping: NameMapping[] = []
   readonly manual: Note[] = []
   readonly #planned = new Map<TargetNode, Map<string, Settings>>()
 
   constructor(
-    private readonly saved: readonly Saved[],
+    private readonly saved: readonly SavedResource[],
     private readonly target: Target,
     private readonly nodes: NodeMap,
     private readonly chosen: ReadonlyMap<string, string>,
@@ -85,7 +85,7 @@ export class NetworkPlan {
    * The interfaces to create. Those from an earlier attempt are included, because the network may not have been
    * reloaded yet.
    */
-  resources(): Saved[] {
+  resources(): SavedResource[] {
     return [...this.#planned].flatMap(([node, interfaces]) =>
       [...interfaces].map(([name, settings]) => ({kind: 'interface', id: `${node.name}/${name}`, settings})),
     )

@@ -10,20 +10,20 @@ import {parseExport} from '../../../services/resource/stored-export.js'
 import type {Note} from './types.js'
 
 /** A resource with its settings under their API names. It cannot express a deletion, a secret source or a power state. */
-export interface Saved extends ResourceId {
+export interface SavedResource extends ResourceId {
   readonly settings: Settings
 }
 
-export const ofKind = (resources: readonly Saved[], kind: string): Saved[] =>
+export const ofKind = (resources: readonly SavedResource[], kind: string): SavedResource[] =>
   resources.filter((resource) => resource.kind === kind)
 
-export const settingsOf = (resources: readonly Saved[], kind: string, id: string): Settings | undefined =>
+export const settingsOf = (resources: readonly SavedResource[], kind: string, id: string): Settings | undefined =>
   resources.find((resource) => resource.kind === kind && resource.id === id)?.settings
 
 /** A setting as text; empty if it is not set. */
 export const textOf = (settings: Settings | undefined, key: string): string => String(settings?.[key] ?? '')
 
-export function patched(resource: Saved, patch: Patch): Saved {
+export function patched(resource: SavedResource, patch: Patch): SavedResource {
   return {...resource, settings: applyPatch(resource.settings, patch)}
 }
 
@@ -31,14 +31,16 @@ export function patched(resource: Saved, patch: Patch): Saved {
  * Reads a stored export, which anyone with access to the destination may have forged. Invalid documents become notes.
  * Fails with `check-failed` if the export as a whole is malformed.
  */
-export function readSaved(files: ReadonlyMap<string, string>): Result<{saved: Saved[]; manual: Note[]}, Failure> {
+export function readSaved(
+  files: ReadonlyMap<string, string>,
+): Result<{saved: SavedResource[]; manual: Note[]}, Failure> {
   if (files.size === 0) {
     const message = 'the recovery bundle has no export, so users, permissions, jobs and the firewall cannot be restored'
     return ok({saved: [], manual: [{subject: 'cluster', message}]})
   }
 
   return parseExport(files).map(({resources, unreadable}) => {
-    const saved: Saved[] = []
+    const saved: SavedResource[] = []
     const manual: Note[] = unreadable.map(({id, kind, message}) => ({
       subject: `${kind} ${id ?? 'list'}`,
       message: `is missing from the export: ${message}`,
@@ -53,7 +55,7 @@ export function readSaved(files: ReadonlyMap<string, string>): Result<{saved: Sa
   })
 }
 
-function savedFrom(document: Document): Saved[] | undefined {
+function savedFrom(document: Document): SavedResource[] | undefined {
   const format = kindNamed(String(document['kind']))
   if (format === undefined || !schemaOf(format).safeParse(document).success) return undefined
   if (mistakesIn(format, document).length > 0) return undefined

@@ -2,7 +2,7 @@ import {splitList, type Settings} from '../../../domain/resource/settings.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {isGuest} from '../../../services/resource/kinds/checks.js'
-import {patched, settingsOf, textOf, type Saved} from './saved.js'
+import {patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import {Selection, type Translation} from './settings.js'
 
 const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
@@ -37,7 +37,7 @@ export function settingsAfter(translation: Translation, restored: Restored): Sel
   return selection
 }
 
-function addAcl(acl: Saved, translation: Translation, restored: Restored, selection: Selection): void {
+function addAcl(acl: SavedResource, translation: Translation, restored: Restored, selection: Selection): void {
   const {login, present} = translation.target
   const path = mappedPath(acl.id, translation, restored)
   if (path === undefined) {
@@ -66,7 +66,7 @@ function mappedPath(path: string, {network, nodes, storages}: Translation, resto
   return renamed === undefined ? undefined : `/${folder}/${renamed}${rest}`
 }
 
-function addJob(saved: Saved, {nodes, saved: all, storages, target}: Translation, selection: Selection): void {
+function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Translation, selection: Selection): void {
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
   if (storage === undefined) {
@@ -106,7 +106,7 @@ function retentionOf(settings: Settings | undefined): boolean | undefined {
   return parsePropertyString(textOf(settings, 'prune-backups')).get('keep-all') !== '1'
 }
 
-function addReplication(job: Saved, {nodes}: Translation, restored: Restored, selection: Selection): void {
+function addReplication(job: SavedResource, {nodes}: Translation, restored: Restored, selection: Selection): void {
   const source = restored.get(job.id.split('-')[0] ?? '')
   const target = nodes.of(textOf(job.settings, 'target')).name
   if (source === undefined) selection.skip(job, 'its guest was not restored')
@@ -114,7 +114,7 @@ function addReplication(job: Saved, {nodes}: Translation, restored: Restored, se
   else selection.add(patched(job, {target}))
 }
 
-function addHa(resource: Saved, {nodes, target}: Translation, restored: Restored, selection: Selection): void {
+function addHa(resource: SavedResource, {nodes, target}: Translation, restored: Restored, selection: Selection): void {
   const guests = resource.kind === 'ha-resource' ? [resource.id] : splitList(resource.settings['resources'])
   // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
   // no other node to take over.

@@ -5,14 +5,14 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {titleOf} from '../../../services/resource/report.js'
 import {distinct, type NodeMap} from './mapping.js'
 import {networksOf, overlaps, type NetworkPlan} from './network.js'
-import {ofKind, patched, textOf, type Saved} from './saved.js'
+import {ofKind, patched, textOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {Target} from './target.js'
 import type {Note} from './types.js'
 
 /** The old cluster, the new one, and how their names correspond. */
 export interface Translation {
-  readonly saved: readonly Saved[]
+  readonly saved: readonly SavedResource[]
   readonly target: Target
   readonly nodes: NodeMap
   readonly storages: StoragePlan
@@ -21,14 +21,14 @@ export interface Translation {
 
 /** Collects the resources to restore, and notes about the steps that the user has to do by hand. */
 export class Selection {
-  readonly resources: Saved[] = []
+  readonly resources: SavedResource[] = []
   readonly manual: Note[] = []
 
   /**
    * Adds a resource, unless it contains a secret that the export lacks. Without its secret, a realm would lose its
    * second factor.
    */
-  add(resource: Saved): void {
+  add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {
       this.skip(resource, 'the export does not contain its secrets')
       return
@@ -39,16 +39,16 @@ export class Selection {
       this.note(resource, 'needs its password or token again', 'Enter the secret in the web interface')
   }
 
-  skip(resource: Saved, reason: string): void {
+  skip(resource: SavedResource, reason: string): void {
     this.note(resource, `is not restored: ${reason}`)
   }
 
-  note(resource: Saved, message: string, hint?: string): void {
+  note(resource: SavedResource, message: string, hint?: string): void {
     this.manual.push({subject: titleOf(resource), message, ...(hint !== undefined && {hint})})
   }
 
   /** Removes settings from a resource, and adds a note that names the removed ones. */
-  without(resource: Saved, keys: readonly string[], reason: string): Saved {
+  without(resource: SavedResource, keys: readonly string[], reason: string): SavedResource {
     const found = keys.filter((key) => key in resource.settings)
     const named = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
     if (found.length > 0) this.note(resource, `is restored without ${named.join(', ')}: ${reason}`)
@@ -60,7 +60,7 @@ export class Selection {
  * True if a resource probably had a secret. The API does not show secrets, so this is inferred from the settings that
  * need one.
  */
-function hadSecret({kind, settings}: Saved): boolean {
+function hadSecret({kind, settings}: SavedResource): boolean {
   if (kind === 'realm') return 'bind_dn' in settings || settings['type'] === 'openid'
   if (kind === 'notification-target') return 'username' in settings
   const sendsHttp = textOf(settings, 'influxdbproto').startsWith('http') || settings['type'] === 'opentelemetry'
@@ -71,7 +71,7 @@ function hadSecret({kind, settings}: Saved): boolean {
 export function settingsBefore(translation: Translation): Selection {
   const {nodes, saved, storages} = translation
   const selection = new Selection()
-  const isKept = ({id}: Saved) => Number(nodes.of(id).name === id)
+  const isKept = ({id}: SavedResource) => Number(nodes.of(id).name === id)
   for (const node of ofKind(saved, 'node').sort((a, b) => isKept(b) - isKept(a))) {
     // The new node keeps its own DNS settings, and has other network cards.
     const own = patched(node, {nameserver: null, search: null, wakeonlan: null})
@@ -97,7 +97,7 @@ export function settingsBefore(translation: Translation): Selection {
   return selection
 }
 
-function addAccess(resource: Saved, {target}: Translation, selection: Selection): void {
+function addAccess(resource: SavedResource, {target}: Translation, selection: Selection): void {
   const {id, kind} = resource
   const [user] = target.login.split('!')
   if (kind === 'realm' && (id === 'pam' || id === 'pve')) {
@@ -116,7 +116,7 @@ function addAccess(resource: Saved, {target}: Translation, selection: Selection)
   }
 }
 
-function addSdn(resource: Saved, {network, nodes, target}: Translation, selection: Selection): void {
+function addSdn(resource: SavedResource, {network, nodes, target}: Translation, selection: Selection): void {
   const {id, kind, settings} = resource
   const name = id.slice(id.indexOf('/') + 1)
   const networks = target.nodes.flatMap(({interfaces}) => [...interfaces.values()].flatMap(networksOf))
@@ -141,7 +141,7 @@ function addSdn(resource: Saved, {network, nodes, target}: Translation, selectio
 /**
  * Moves the entries of a resource mapping to the new nodes. Only PCI mappings can have several entries for one node.
  */
-function withMappedEntries(resource: Saved, nodes: NodeMap): Saved {
+function withMappedEntries(resource: SavedResource, nodes: NodeMap): SavedResource {
   const entries = new Map<string, string>()
   for (const text of [resource.settings['map'] ?? []].flat()) {
     const parts = parsePropertyString(text)

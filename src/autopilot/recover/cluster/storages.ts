@@ -3,17 +3,17 @@ import {splitList, type Settings} from '../../../domain/resource/settings.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {StorageState} from '../../../repositories/storage/node-storages.js'
 import {CHOSEN, distinct, type NodeMap} from './mapping.js'
-import {ofKind, patched, settingsOf, textOf, type Saved} from './saved.js'
+import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {PathProbe, Target, TargetNode} from './target.js'
-import type {Mapped, Note} from './types.js'
+import type {NameMapping, Note} from './types.js'
 
 export interface StoragePlan {
   /** The storages to create. Existing ones are included too, so that their differences are reported. */
-  readonly resources: readonly Saved[]
+  readonly resources: readonly SavedResource[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
   /** Where volumes of an old storage go on a node. Undefined if the node has no storage for the content type. */
-  place(old: string, node: TargetNode, content: string): Mapped | undefined
+  place(old: string, node: TargetNode, content: string): NameMapping | undefined
   /** The name that jobs, pools and permissions use instead of an old one. Undefined if there is none. */
   rename(old: string): string | undefined
 }
@@ -29,13 +29,13 @@ function poolOf(settings: Settings): string {
 
 /** Decides which storages are created again, and where the volumes of the others go. Existing storages never change. */
 export async function planStorages(
-  saved: readonly Saved[],
+  saved: readonly SavedResource[],
   target: Target,
   nodes: NodeMap,
   chosen: ReadonlyMap<string, string>,
   pathExists: PathProbe,
 ): Promise<StoragePlan> {
-  const resources: Saved[] = []
+  const resources: SavedResource[] = []
   const manual: Note[] = []
   const warnings: Note[] = []
   const exists = (id: string) => settingsOf(target.present, 'storage', id) !== undefined
@@ -102,7 +102,7 @@ export async function planStorages(
       .sort((a, b) => rank(a) - rank(b) || (b.totalBytes ?? 0) - (a.totalBytes ?? 0))[0]?.storage
   }
 
-  function place(from: string, node: TargetNode, content: string): Mapped | undefined {
+  function place(from: string, node: TargetNode, content: string): NameMapping | undefined {
     const wanted = chosen.get(from) ?? from
     if (isUsable(wanted, node, content)) return {kind: 'storage', from, to: wanted, reason: CHOSEN}
     const to = chosen.has(from) ? undefined : substitute(node, content)
@@ -127,7 +127,7 @@ const isRoot = ({storage}: StorageState): boolean => storage === 'local'
 const accepts = (state: StorageState, content: string): boolean =>
   state.active && state.enabled && state.content.includes(content)
 
-function obstacleOf({settings}: Saved): string | undefined {
+function obstacleOf({settings}: SavedResource): string | undefined {
   const type = textOf(settings, 'type')
   if (type !== 'dir' && !SERVER_TYPES.has(type)) return `storages of the type ${type} must be set up on the node`
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.

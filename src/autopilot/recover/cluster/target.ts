@@ -10,7 +10,7 @@ import type {NodeShell} from '../../../services/backup/restore-route.js'
 import {loginOf} from '../../../services/resource/kinds/checks.js'
 import {readAll} from '../../../services/resource/read.js'
 import {KINDS} from '../../../services/resource/stages.js'
-import {ofKind, type Saved} from './saved.js'
+import {ofKind, type SavedResource} from './saved.js'
 
 /** An online node of the new cluster. */
 export interface TargetNode {
@@ -31,7 +31,7 @@ export interface TargetNode {
 export interface Target {
   readonly nodes: readonly TargetNode[]
   /** The cluster's current resources, of the kinds that the plan depends on. */
-  readonly present: readonly Saved[]
+  readonly present: readonly SavedResource[]
   /** The token ID or user name in use. */
   readonly login: string
 }

@@ -25,7 +25,7 @@ export interface Note {
 export type MappedKind = 'bridge' | 'node' | 'storage'
 
 /** A node, storage or bridge of the old cluster, and its replacement. `--map KIND:FROM=TO` gives the same result. */
-export interface Mapped {
+export interface NameMapping {
   readonly kind: MappedKind
   readonly from: string
   readonly to: string
@@ -48,7 +48,7 @@ export interface GuestPlan {
 }
 
 export interface ClusterPlan {
-  readonly mapping: readonly Mapped[]
+  readonly mapping: readonly NameMapping[]
   /** Problems that prevent the recovery from starting: missing privileges, or too little free space. */
   readonly problems: readonly Note[]
   /** Risks that need no action, such as less memory than before. */

@@ -3,7 +3,7 @@ import type {Autopilot} from '../../autopilot.js'
 import type {Receipt} from '../../catalog/records.js'
 import {whyNotImmutable} from '../../jobs/immutability.js'
 import {esxiHostname} from '../../settings/esxi.js'
-import {HERE, hostLocation, repositoryHost, serviceHost, withoutLogin} from '../../settings/location.js'
+import {THIS_MACHINE, hostLocation, repositoryHost, serviceHost, withoutLogin} from '../../settings/location.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {copyTargets, destinationsOf, type Target} from '../../settings/target.js'
 import {accessTo} from '../access.js'
@@ -19,7 +19,7 @@ export interface Bypass {
  * Searches the config file and the cluster for other logins that reach the server of an immutable destination. A
  * deletion probe tests only one login.
  */
-export class Reach {
+export class BypassFinder {
   /**
    * The variables and files of the rclone destinations, by name. Only these show which server an rclone remote uses.
    */
@@ -30,8 +30,8 @@ export class Reach {
     private readonly locations: Locations,
   ) {}
 
-  static async read(autopilot: Autopilot, locations: Locations): Promise<Reach> {
-    const reach = new Reach(autopilot, locations)
+  static async read(autopilot: Autopilot, locations: Locations): Promise<BypassFinder> {
+    const reach = new BypassFinder(autopilot, locations)
     for (const destination of destinationsOf(autopilot.settings)) {
       if (destination.backup.repository?.startsWith('rclone:') !== true) continue
       const access = await accessTo(autopilot, destination).unwrapOr({})
@@ -51,11 +51,11 @@ export class Reach {
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
     // An address on this machine may be a tunnel to the location that the config file names.
-    const isTunnel = address.with.includes(HERE) && declared.isElsewhere
+    const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
 
-    if (names.has(HERE))
+    if (names.has(THIS_MACHINE))
       return {reason: `${name} is served by this machine; if its address is a tunnel, set place for this copy`}
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
       return {reason: `${name} is served by a node or guest of the cluster`}

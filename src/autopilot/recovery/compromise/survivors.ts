@@ -6,15 +6,15 @@ import type {Receipt} from '../../catalog/records.js'
 import {plannedOfflineMs} from '../../catalog/schedule.js'
 import type {Survivor} from '../../catalog/survival.js'
 import {assess, isUsable} from '../../catalog/verdict.js'
-import {isSeen, newestIntact} from '../../jobs/backups.js'
+import {isRecentlyVerified, newestIntact} from '../../jobs/backups.js'
 import {bundledTargets} from '../../jobs/export.js'
 import {whyNotImmutable} from '../../jobs/immutability.js'
-import {HERE} from '../../settings/location.js'
+import {THIS_MACHINE} from '../../settings/location.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {bundleTargets, copyTargets, isEncrypted, type Target} from '../../settings/target.js'
 import type {Locations} from '../locations.js'
 import {currentKits, unprintedKeys, type PrintedKit} from '../printed.js'
-import {Reach} from './reach.js'
+import {BypassFinder} from './reach.js'
 
 const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected disk'
 
@@ -52,7 +52,7 @@ export async function survivorsOfCompromise(
   locations: Locations,
 ): Promise<Survivor[]> {
   const {settings, timing} = autopilot
-  const reach = await Reach.read(autopilot, locations)
+  const reach = await BypassFinder.read(autopilot, locations)
   const outcomesOf = (target: Target): Outcome[] =>
     target.destination.isImmutable ? onServer(autopilot, target, reach) : onOfflineDisk(autopilot, target, locations)
   const bundles = bundleTargets(settings)
@@ -140,7 +140,7 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
   return [...inKits, ...inBundles]
 }
 
-function onServer(autopilot: Autopilot, target: Target, reach: Reach): Outcome[] {
+function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Outcome[] {
   const {name} = target.destination
   const receipt = newestIntact(autopilot, target)
   if (receipt === undefined) return [{problem: `${name} has no intact copy`}]
@@ -160,7 +160,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   const {backup, name} = target.destination
   const {address = '', failure} = catalog.scan(target) ?? {}
   // An offline share or server gives no protection, because the same credentials work again once it is back.
-  if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(HERE)) return []
+  if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(THIS_MACHINE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
     return [{problem: `${name} was not on a separate disk`}]
@@ -181,7 +181,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
 }
 
 function whyUnseen(autopilot: Autopilot, target: Target): string | undefined {
-  if (isSeen(autopilot, target)) return undefined
+  if (isRecentlyVerified(autopilot, target)) return undefined
   const cause = autopilot.catalog.scan(target)?.failure?.message ?? 'its newest copy was not verified or seen recently'
   return `cannot check ${target.destination.name}: ${cause}`
 }

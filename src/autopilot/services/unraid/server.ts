@@ -6,7 +6,7 @@ import {duplicatePaths} from '../../programs/unraid/shares.js'
 import {readServerState, STATE_FOLDER} from '../../programs/unraid/state.js'
 import type {Limitation} from '../../settings/limitation.js'
 import type {ServiceSettings} from '../../settings/settings.js'
-import {onArray, requireArray} from '../../sources/unraid/array.js'
+import {withArrayChecks, requireArray} from '../../sources/unraid/array.js'
 import {bootDevice, bootFiles, diskAssignments} from '../../sources/unraid/boot-device.js'
 import {destinationFolders} from '../../sources/unraid/destinations.js'
 import {pluginProject, reconnect, withUnraidDefinitions} from '../../sources/unraid/docker.js'
@@ -83,7 +83,8 @@ function needingArray(kind: ServiceKind): ServiceKind {
   return {
     ...kind,
     checkHost,
-    source: (service, autopilot) => onArray(service, (adjusted) => kind.source(adjusted, autopilot), files, autopilot),
+    source: (service, autopilot) =>
+      withArrayChecks(service, (adjusted) => kind.source(adjusted, autopilot), files, autopilot),
     ...(power !== undefined && {
       power: (change, service, autopilot) =>
         checkHost(service, autopilot).andThen(

@@ -71,7 +71,7 @@ export function recreateContainers(
 
     for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
     const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
-    yield* inWorkingOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
+    yield* retryInDependencyOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
     return ok(warnings)
   })
 }
@@ -137,7 +137,10 @@ function create({definition, image, name}: RecordedContainer, imageId: string, d
  * Applies a step to each container. A container that uses the network or the volumes of another one fails until that one is ready,
  * so failed steps are repeated as long as others succeed. Returns the first failure of a container that never succeeded.
  */
-export function inWorkingOrder<T>(containers: readonly T[], step: (container: T) => Async<unknown>): Async<void> {
+export function retryInDependencyOrder<T>(
+  containers: readonly T[],
+  step: (container: T) => Async<unknown>,
+): Async<void> {
   return safeTry(async function* () {
     const failures = new Map<T, Failure>()
     let pending = containers

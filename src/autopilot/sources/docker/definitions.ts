@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Container} from '../../programs/docker/compose-project.js'
-import {parsed} from '../../programs/docker/containers.js'
+import {parseDockerJson} from '../../programs/docker/containers.js'
 import type {Programs, RemoteHost} from '../../programs/program.js'
 import type {Definition} from './record.js'
 
@@ -34,7 +34,7 @@ export function inspect<T>(
 ): Async<T[]> {
   if (names.length === 0) return okAsync([])
   const printed = programs.run({command: 'docker', args: [kind, 'inspect', '--', ...names], host})
-  return new ResultAsync(printed).andThen((text) => parsed(text, z.array(schema)))
+  return new ResultAsync(printed).andThen((text) => parseDockerJson(text, z.array(schema)))
 }
 
 /** The Docker daemon of a host. */

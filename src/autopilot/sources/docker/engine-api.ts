@@ -2,7 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Async} from '../../catalog/payload.js'
-import {parsed} from '../../programs/docker/containers.js'
+import {parseDockerJson} from '../../programs/docker/containers.js'
 import {failureOfProgram} from '../../programs/program.js'
 import type {Docker} from './definitions.js'
 
@@ -37,7 +37,7 @@ export function post(path: string, body: object, action: string, {host, programs
     if (/^HTTP\/1\.\d 2/.test(response)) return ok()
     const failed = response === '' ? failureOfProgram(program, end) : undefined
     if (failed !== undefined) return err(failed)
-    const answer = parsed(response.slice(response.indexOf('\r\n\r\n')), z.object({message: z.string()}))
+    const answer = parseDockerJson(response.slice(response.indexOf('\r\n\r\n')), z.object({message: z.string()}))
     return fail('task-failed', `cannot ${action}: ${answer.unwrapOr({message: 'Docker gave no reason'}).message}`)
   }
 

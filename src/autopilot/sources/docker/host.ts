@@ -68,7 +68,7 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Asy
  * Returns the real path, content and permit of each path on a host, in the same order. The paths do not have to exist.
  * Fails like `Programs.run`.
  */
-export function examine(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
+export function inspectPaths(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
   return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
     paths.map((_path, index) => {
       const [path = '', content, permit] = records.slice(3 * index)
@@ -100,7 +100,7 @@ export function locateTargets(
       return {path: link?.path ?? stored}
     })
     const paths = located.map(({path}) => path)
-    const targets = yield* examine(paths, daemon)
+    const targets = yield* inspectPaths(paths, daemon)
     const entries = storedPaths.map((stored, index): [string, Target] => {
       const volume = located[index]?.volume
       return [stored, {...targets[index]!, detachedVolume: volume && isDetached(volume) ? volume.name : undefined}]

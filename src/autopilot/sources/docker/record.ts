@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Metadata} from '../../databases/restore.js'
-import {parsed} from '../../programs/docker/containers.js'
+import {parseDockerJson} from '../../programs/docker/containers.js'
 import type {Programs} from '../../programs/program.js'
 
 /** Name of the file in `METADATA_FOLDER` that describes a Docker application. It may contain secrets. */
@@ -120,7 +120,7 @@ export function sortedJson(value: unknown): string {
 
 /** Fails with `refused` if the text is not a valid record. The message names the field, but not its value, which may be a secret. */
 export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
-  const checked = recordSchema.safeParse(parsed(text, z.unknown()).unwrapOr(undefined))
+  const checked = recordSchema.safeParse(parseDockerJson(text, z.unknown()).unwrapOr(undefined))
   if (checked.success) return ok(checked.data)
   const field =
     checked.error.issues[0]?.path

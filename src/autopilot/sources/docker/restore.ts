@@ -17,7 +17,7 @@ import {checkIdentity, checkNames} from './conflicts.js'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
-import {examine, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
+import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
 import {findImage, obtainImage} from './images.js'
 import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './record.js'
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
@@ -228,7 +228,7 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
       if (root !== undefined) links.set(path, chosen.roots.get(root)! + realPath.slice(root.length))
     }
 
-    const places = yield* examine([...links.keys()], context)
+    const places = yield* inspectPaths([...links.keys()], context)
     for (const place of places.filter(({content}) => content === 'nothing'))
       yield* checkTarget(service.name, place, {trusted})
     return ok({...chosen, members, volumes, links})

@@ -7,7 +7,7 @@ import {readProject, type ComposeProject} from '../../programs/docker/compose.js
 import {LABEL} from '../../programs/docker/containers.js'
 import {checkRecreatable} from '../../programs/docker/drift.js'
 import type {ServiceSettings} from '../../settings/settings.js'
-import {inWorkingOrder, membersOf, type Recreate} from './create.js'
+import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
 import {findImage} from './images.js'
@@ -23,7 +23,7 @@ const STEADY_POLLS = 4
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
 /** An application whose files are restored. */
-export interface Restoring {
+export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /** False if the backup has no record, so that `record` describes the application from before the restore. */
@@ -39,7 +39,7 @@ export interface Restoring {
  * Creates and starts the containers of a restored application, waits until they work, and returns warnings. Fails with
  * `task-failed` if a container does not start or stay healthy, and like `Programs.run`.
  */
-export function startApplication(restoring: Restoring, daemon: Docker): Async<string[]> {
+export function startApplication(restoring: RestoredApplication, daemon: Docker): Async<string[]> {
   const {isRecorded, record, service} = restoring
   const containers = isRecorded ? record.containers : []
   return safeTry(async function* () {
@@ -73,7 +73,7 @@ export function startApplication(restoring: Restoring, daemon: Docker): Async<st
     const direct = present.filter(
       (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
     )
-    const start = inWorkingOrder(direct, ({id}) => docker(['start', id], daemon))
+    const start = retryInDependencyOrder(direct, ({id}) => docker(['start', id], daemon))
     yield* start.mapErr((failed) => ({...failed, message: notWorking(service, failed.message)}))
 
     const watched = present.filter((container) => direct.includes(container) || isComposed(container.service))
@@ -96,7 +96,7 @@ export function startApplication(restoring: Restoring, daemon: Docker): Async<st
 }
 
 function restoredProject(
-  {isRecorded, record, service}: Restoring,
+  {isRecorded, record, service}: RestoredApplication,
   {host, programs}: Docker,
 ): Async<ComposeProject | undefined> {
   return safeTry(async function* () {
@@ -112,7 +112,7 @@ function compose({host, program}: ComposeProject, args: readonly string[], {prog
 }
 
 /** Starts the services with Compose, which knows their dependency order. */
-function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, daemon: Docker): Async<unknown> {
+function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplication, daemon: Docker): Async<unknown> {
   // Forbid pulling, or `pull_policy: always` would fetch newer images. The old docker-compose never does that.
   const pull = project.isOld ? [] : ['--pull', 'missing']
   // Some versions of Compose copy inline configs and secrets only into containers that they create themselves.
@@ -131,7 +131,11 @@ function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, dae
  * Builds the image of a container from the restored files, unless that has been done, and returns its ID. Fails with
  * `task-failed` if Compose cannot build it.
  */
-export function rebuildImage({image, service}: RecordedContainer, restoring: Restoring, daemon: Docker): Async<string> {
+export function rebuildImage(
+  {image, service}: RecordedContainer,
+  restoring: RestoredApplication,
+  daemon: Docker,
+): Async<string> {
   return safeTry(async function* () {
     const built = restoring.built.get(image.id)
     if (built !== undefined) return ok(built)
@@ -159,7 +163,7 @@ export function rebuildImage({image, service}: RecordedContainer, restoring: Res
  * backup is damaged.
  */
 function waitUntilHealthy(
-  {record, service}: Restoring,
+  {record, service}: RestoredApplication,
   ids: readonly string[],
   services: readonly ComposeService[],
   daemon: Docker,

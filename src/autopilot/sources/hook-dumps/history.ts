@@ -68,7 +68,7 @@ function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRe
   return {writes: WRITES_TO_CONFIRM, streak: isRegular === true ? WRITES_TO_CONFIRM : 1}
 }
 
-export interface Night {
+export interface DumpScan {
   readonly known: readonly KnownDump[]
   readonly checked: readonly CheckedDump[]
   /** The files that were found, including the unchanged files of known dumps. */
@@ -78,7 +78,7 @@ export interface Night {
 }
 
 /** Returns a component for each dump that was written this time, and for each one that is still expected. */
-export function componentsOf(night: Night): Component[] {
+export function componentsOf(night: DumpScan): Component[] {
   const {checked, known} = night
   const skipped = new Set(known.filter(({name}) => !checked.some((dump) => dump.name === name)))
   const written = [...new Set(checked.map(({name}) => name))].map((name) => {
@@ -111,7 +111,7 @@ function writtenDump(
   name: string,
   files: readonly CheckedDump[],
   before: KnownDump | undefined,
-  night: Night,
+  night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
   // Reset the streak of a dump that reappears after a gap. It may be a weekly dump, which is not expected in every
@@ -146,7 +146,7 @@ function writtenDump(
  * Returns the component for a dump that has not changed. That is a problem unless the dump is written only
  * occasionally.
  */
-function skippedDump(known: KnownDump, {found, startedAt}: Night): Component | undefined {
+function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
   // Scripts delete old dated dumps, but a dump with a fixed name should always be there.

@@ -54,7 +54,7 @@ export function likelihoodOf(path: string, root: string, contents: Contents | un
 /**
  * Replaces the dates in a dump's path with `*`, so that the name stays the same from day to day: `/srv/app/db-*.sql`.
  */
-export function undated(path: string, root: string): string {
+export function withoutDates(path: string, root: string): string {
   return root + path.slice(root.length).replaceAll(DATE, '*')
 }
 

@@ -7,9 +7,9 @@ import {toText, type ByteString} from '../../programs/tar-format.js'
 import {unpackingProgram} from '../../programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
 import {queryScript, quote, runScript} from './host.js'
-import {listHost, type LiveFile, type Site} from './survey.js'
+import {listHost, type LiveFile, type RestoreSite} from './survey.js'
 import {ENTER} from './swap.js'
-import {detached, parentOf, type Attributes, type Tree} from './tree.js'
+import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
 
 /** Returns the shell command that enters the parent directory of a path, and the quoted name of the path within it. */
 function enterParent(path: ByteString): [enter: string, name: string] {
@@ -24,7 +24,7 @@ export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): bool
  * Gives every path the wanted owner, mode and modification time. As with tar, only root restores owners. Fails like
  * `runCommand`.
  */
-export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Async<void> {
+export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): Async<void> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
   function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
     const wanted = tree.get(path)
@@ -33,7 +33,7 @@ export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Asy
     // chown clears the setuid bit.
     const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
     const hasTime = wanted.mtime === mtime
-    if (!hasOwner || !hasMode || !hasTime) fixes.push({path: detached(path), hasOwner, hasMode, hasTime})
+    if (!hasOwner || !hasMode || !hasTime) fixes.push({path: copyString(path), hasOwner, hasMode, hasTime})
   }
 
   function* commands(): Generator<ByteString> {
@@ -58,7 +58,7 @@ export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Asy
  * Restores the ACLs and extended attributes of paths that were not replaced, by copying them from empty placeholder
  * files. This needs neither setfacl nor setfattr on the host. Returns warnings. Fails like `runCommand`.
  */
-export function setExtendedAttributes(site: Site, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
+export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])
   async function* placeholders(): Chunks {
     for (const [index, path] of paths.entries()) {

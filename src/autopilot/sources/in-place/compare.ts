@@ -3,8 +3,8 @@ import {dictionary} from '../../../domain/dictionary.js'
 import type {Async} from '../../catalog/payload.js'
 import {toBytes, toText, type ByteString} from '../../programs/tar-format.js'
 import {runCommand} from './host.js'
-import {checkMovable, survey, type LiveFile, type Site, type Survey} from './survey.js'
-import {databaseOf, detached, parentOf, shortChecksum, type Tree, type Wanted} from './tree.js'
+import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
+import {databaseOf, copyString, parentOf, shortChecksum, type Tree, type DesiredFile} from './tree.js'
 
 /** xargs exits with this code if sha256sum could not read a file. Such a file counts as changed. */
 const SOME_FAILED = 123
@@ -26,20 +26,20 @@ export interface CompareOptions {
 }
 
 /** Finds the differences between the host and a backup. Fails with `refused` if a path cannot be replaced. */
-export function compare(site: Site, tree: Tree, {onFile, readsContents}: CompareOptions): Async<Changes> {
+export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: CompareOptions): Async<Changes> {
   const groupOfInode = new Map<string, string>()
   const inodeOfGroup = new Map<string, string>()
 
   /** True if a file's hard links on the host match those in the backup, as far as its names have been seen. */
-  function hasSameLinks({linkGroup}: Wanted, {inode, links, path}: LiveFile): boolean {
+  function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
     if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
-    if (links > 1) groupOfInode.set(detached(inode), detached(group))
-    if (linkGroup !== undefined) inodeOfGroup.set(linkGroup, detached(inode))
+    if (links > 1) groupOfInode.set(copyString(inode), copyString(group))
+    if (linkGroup !== undefined) inodeOfGroup.set(linkGroup, copyString(inode))
     return true
   }
 
-  function matches(wanted: Wanted, file: LiveFile): boolean {
+  function matches(wanted: DesiredFile, file: LiveFile): boolean {
     if (file.type === 'symlink' && !isSameTarget(wanted.content, file.target)) return false
     if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
     // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
@@ -82,7 +82,7 @@ function isSameTarget(stored: ByteString | undefined, present: ByteString): bool
 }
 
 /** Compares file contents by checksums that the host computes, so that no contents cross the network. */
-function compareContents(site: Site, tree: Tree): Async<void> {
+function compareContents(site: RestoreSite, tree: Tree): Async<void> {
   const candidates: ByteString[] = []
   for (const [path, wanted] of tree) {
     if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0) continue

@@ -25,7 +25,16 @@ import {absoluteName} from '../../programs/tar.js'
 import {TEMPORARY} from '../temporary.js'
 import {foreignFile, pipeInto} from '../unpack.js'
 import {queryScript, quote, runScript, type Host} from './host.js'
-import {detached, isPlainPath, measure, normalTime, parentOf, rebase, type Tree, type Wanted} from './tree.js'
+import {
+  copyString,
+  isPlainPath,
+  checksumEntry,
+  normalTime,
+  parentOf,
+  rebase,
+  type Tree,
+  type DesiredFile,
+} from './tree.js'
 
 /**
  * Shell script that creates a temporary folder, and deletes those that killed restores of the same service have left.
@@ -53,7 +62,7 @@ export function withHostFolder<T>(host: Host, service: string, use: (folder: str
   const action = `create a folder in ${TEMPORARY}`
   return queryScript(host, action, [`name=${quote(name)}`, CREATE_FOLDER, 'true']).andThen(([folder = '']) => {
     if (!folder.startsWith(`${TEMPORARY}/${name}-`)) return err(sinkFailure(new Error(`cannot ${action}`)))
-    const lasting = {...host, programs: host.programs.lasting()}
+    const lasting = {...host, programs: host.programs.uninterruptible()}
     return withCleanup(use(folder), async () => runScript(lasting, 'clean up', [`rm -rf ${quote(folder)}`]))
   })
 }
@@ -103,12 +112,12 @@ export function readContents(source: BackupSource, service: string, host: Host, 
       const parent = tree.get(parentOf(path))
       if (parent !== undefined) parent.isForced = true
     } else if (type === 'link') {
-      const target = detached(absoluteName(entry.link ?? ''))
+      const target = copyString(absoluteName(entry.link ?? ''))
       const original = tree.get(target)
       if (original === undefined || original.type === 'directory') escaping ??= target
-      else tree.set(detached(path), {...original, dataBytes: 0, linkGroup: (original.linkGroup ??= target)})
+      else tree.set(copyString(path), {...original, dataBytes: 0, linkGroup: (original.linkGroup ??= target)})
     } else {
-      tree.set(detached(path), await wantedFor(entry, take))
+      tree.set(copyString(path), await wantedFor(entry, take))
     }
   }
 
@@ -176,16 +185,16 @@ export function extractFrom(
   )
 }
 
-async function wantedFor(entry: SnapshotEntry, take: Take | undefined): Promise<Wanted> {
+async function wantedFor(entry: SnapshotEntry, take: Take | undefined): Promise<DesiredFile> {
   const {attributes, gid, inode, link, size, type, uid} = entry
-  const data = type === 'file' && take !== undefined ? await measure(entry, take) : undefined
-  const content = type === 'symlink' && link !== undefined ? detached(link) : data?.content
+  const data = type === 'file' && take !== undefined ? await checksumEntry(entry, take) : undefined
+  const content = type === 'symlink' && link !== undefined ? copyString(link) : data?.content
   return {
     type,
     mode: entry.mode & 0o7777,
     uid,
     gid,
-    mtime: detached(normalTime(entry.mtime)),
+    mtime: copyString(normalTime(entry.mtime)),
     size,
     dataBytes: data?.dataBytes ?? size,
     content,

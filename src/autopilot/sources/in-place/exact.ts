@@ -7,15 +7,15 @@ import type {BackupSource} from './contents.js'
 import {Listing, type Attempt} from './journal.js'
 import type {Placement} from './roots.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
-import {baseOf, type LiveFile, type Site} from './survey.js'
-import {createStores, displacedPath, swap} from './swap.js'
-import {detached} from './tree.js'
+import {displacementBase, type LiveFile, type RestoreSite} from './survey.js'
+import {createDisplacedFolders, displacedPath, swap} from './swap.js'
+import {copyString} from './tree.js'
 
 /** Allows for a difference between the clocks of this machine and the host. */
 const CLOCK_MARGIN_MS = 3_600_000
 
 export interface ExactRestore {
-  readonly site: Site
+  readonly site: RestoreSite
   readonly source: BackupSource
   readonly placement: Placement
   readonly id: string
@@ -57,7 +57,7 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
     if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))
-      withExtended.push(detached(path))
+      withExtended.push(copyString(path))
   }
 
   return safeTry(async function* () {
@@ -68,9 +68,9 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
         yield* discardStaged(site, changes)
         yield* checkSpace(site, tree, changes)
         const staged = yield* stage(site, source, placement, changes)
-        const stores = yield* createStores(site, changes, {id, displaced})
+        const stores = yield* createDisplacedFolders(site, changes, {id, displaced})
         const moves = displaced.map(
-          (path) => [path, displacedPath(path, baseOf(path, site.roots, changes), id)] as const,
+          (path) => [path, displacedPath(path, displacementBase(path, site.roots, changes), id)] as const,
         )
         await restore.onChange({stores, displaced: moves, listing: listing.blocks()})
         return swap(site, changes, {id, displaced, incoming: staged})

@@ -49,7 +49,7 @@ export interface Placement {
  * of the configuration, and are resolved. Fails with `refused` if any other link would be followed.
  * @param contents the files by their stored paths; emptied to save memory
  */
-export function place(contents: Tree, limits: Limits, host: Host): Async<Placement> {
+export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
   return safeTry(async function* () {
     const above = directoriesAbove(contents, limits)
     const starts = yield* anchorPaths(contents, limits)

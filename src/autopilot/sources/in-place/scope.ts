@@ -9,9 +9,9 @@ import type {Component} from '../../settings/component.js'
 import type {RestoreSteps} from '../kind.js'
 import {foreignFile} from '../unpack.js'
 import {ownPaths} from './exclusions.js'
-import {place, type Placement} from './roots.js'
+import {planPlacement, type Placement} from './roots.js'
 import type {Context} from './steps.js'
-import type {Site} from './survey.js'
+import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
 
 export type Request = Pick<RestoreRequest, 'backup' | 'part'>
@@ -67,7 +67,7 @@ export function siteOf(
   {autopilot, files, service}: Context,
   request: Request,
   {allowed, contents, dataDirectories, kept, metadataFolder}: Read,
-): Async<{placement: Placement; site: Site; skipped: string[]}> {
+): Async<{placement: Placement; site: RestoreSite; skipped: string[]}> {
   const {exclude, host, name} = service
   const {programs} = autopilot
   const {backup, part} = request
@@ -83,7 +83,7 @@ export function siteOf(
       return isWithin(path, chosen) ? path : []
     })
     const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
-    const placement = yield* place(contents, {allowed, backedUp, foreign}, {host, programs})
+    const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
     const {pathOf, roots, tree} = placement
     if (roots.length === 0)
       return fail('not-found', `the backup has none of the current folders of ${name}`, {

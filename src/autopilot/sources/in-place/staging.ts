@@ -13,9 +13,9 @@ import type {Changes} from './compare.js'
 import {encodeEntry, extractFrom, type BackupSource} from './contents.js'
 import {queryScript, quote, runScript} from './host.js'
 import type {Placement} from './roots.js'
-import {baseOf, type Site, type Survey} from './survey.js'
-import {ENTER, OPEN_STORE, storeIn} from './swap.js'
-import {detached, parentOf, rebase, type Tree} from './tree.js'
+import {displacementBase, type RestoreSite, type Survey} from './survey.js'
+import {ENTER, OPEN_STORE, displacedFolderIn} from './swap.js'
+import {copyString, parentOf, rebase, type Tree} from './tree.js'
 
 const BLOCK_BYTES = 4096
 
@@ -40,28 +40,31 @@ const DISCARD = `discard() {
  * Returns the name of a service's staging folder. It never varies, so that the next restore finds the leftovers of a
  * killed one.
  */
-function stagingName({service}: Site): string {
+function stagingName({service}: RestoreSite): string {
   return `incoming-${encodeURIComponent(service)}`
 }
 
 /** Deletes all files that this or an earlier restore has staged. Fails like `runCommand`. */
-export function discardStaged(site: Site, {boundaries}: Survey): Async<void> {
+export function discardStaged(site: RestoreSite, {boundaries}: Survey): Async<void> {
   const tops = site.roots.map(({top}) => top)
   const inner = [...boundaries].filter((boundary) => tops.some((top) => isWithin(boundary, top)))
   const bases = new Set([...tops, ...tops.map((top) => parentOf(top)), ...inner])
   const name = stagingName(site)
-  const commands = [...bases].map((base) => `discard ${quote(parentOf(storeIn(base, name)))} ${quote(name)}`)
-  return runScript({...site, programs: site.programs.lasting()}, 'delete temporary files', [DISCARD, ...commands])
+  const commands = [...bases].map((base) => `discard ${quote(parentOf(displacedFolderIn(base, name)))} ${quote(name)}`)
+  return runScript({...site, programs: site.programs.uninterruptible()}, 'delete temporary files', [
+    DISCARD,
+    ...commands,
+  ])
 }
 
 /** Fails with `no-capacity` if a filesystem cannot hold the changed files beside their present versions. */
-export function checkSpace(site: Site, tree: Tree, changes: Changes): Async<void> {
+export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Async<void> {
   const needed = new Map<ByteString, number>()
   const counted = new Set<string | undefined>()
   for (const [path, {dataBytes = 0, linkGroup, state}] of tree) {
     if (state === 'same' || counted.has(linkGroup)) continue
     if (linkGroup !== undefined) counted.add(linkGroup)
-    const base = baseOf(path, site.roots, changes)
+    const base = displacementBase(path, site.roots, changes)
     needed.set(base, (needed.get(base) ?? 0) + Math.ceil(dataBytes / BLOCK_BYTES) * BLOCK_BYTES)
   }
 
@@ -92,14 +95,15 @@ export function checkSpace(site: Site, tree: Tree, changes: Changes): Async<void
  * reading the backup, or like `runCommand`.
  */
 export function stage(
-  site: Site,
+  site: RestoreSite,
   source: BackupSource,
   {pathOf, tree}: Placement,
   changes: Changes,
 ): Async<ReadonlyMap<ByteString, ByteString>> {
   if (changes.incoming.length === 0) return okAsync(new Map())
   const name = stagingName(site)
-  const folderOf = (path: ByteString): ByteString => storeIn(baseOf(path, site.roots, changes), name)
+  const folderOf = (path: ByteString): ByteString =>
+    displacedFolderIn(displacementBase(path, site.roots, changes), name)
   function storedPath(path: ByteString): ByteString {
     const root = site.roots.find((candidate) => isWithin(path, candidate.path))!
     return rebase(path, root.path, root.stored)
@@ -128,7 +132,7 @@ export function stage(
       } else if (entry.type === wanted.type) {
         yield* encodeEntry({...entry, path: extractedPath(path)}, take)
       } else continue
-      written.add(detached(path))
+      written.add(copyString(path))
     }
 
     yield ARCHIVE_END
@@ -148,7 +152,7 @@ export function stage(
   }
 
   return safeTry(async function* () {
-    const byBase = groupBy(changes.incoming, (path) => baseOf(path, site.roots, changes))
+    const byBase = groupBy(changes.incoming, (path) => displacementBase(path, site.roots, changes))
     const commands = [...byBase.keys()].map((base) => `open_store ${quote(base)}; mkdir ${quote(name)}`)
     yield* runScript(site, 'create a folder for the restored files', [ENTER, OPEN_STORE, ...commands])
     if (source.snapshot === undefined) {
@@ -159,7 +163,7 @@ export function stage(
         const groups = groupBy(paths, (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
-        yield* source.snapshot.extract(toText(storeIn(base, name)), chosen)
+        yield* source.snapshot.extract(toText(displacedFolderIn(base, name)), chosen)
       }
     }
 

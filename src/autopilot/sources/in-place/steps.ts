@@ -8,7 +8,7 @@ import {inPhase} from '../../programs/progress.js'
 import {toText, type ByteString} from '../../programs/tar-format.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import type {RestoreSteps, ServiceFiles} from '../kind.js'
-import type {Site} from './survey.js'
+import type {RestoreSite} from './survey.js'
 
 export interface Context {
   readonly service: ServiceSettings
@@ -90,7 +90,7 @@ export function whileStopped<T>(
  * Fails with `refused` if a program is still using a database within the restored paths.
  * @param directories data directories that count even if their contents are no longer recognizable
  */
-export function checkDatabasesClosed(site: Site, directories: readonly ByteString[]): Async<void> {
+export function checkDatabasesClosed(site: RestoreSite, directories: readonly ByteString[]): Async<void> {
   const {exclude, host, programs, protectedPaths, roots} = site
   const search = {
     host,

@@ -5,12 +5,12 @@ import {DISPLACED_FOLDER} from '../../catalog/metadata.js'
 import type {Async} from '../../catalog/payload.js'
 import {isWithin} from '../../programs/paths.js'
 import {toText, type ByteString} from '../../programs/tar-format.js'
-import {exactly} from '../../programs/tar.js'
+import {literalPattern} from '../../programs/tar.js'
 import {excludedBy} from './exclusions.js'
 import {queryScript, quote, runScript, type Host} from './host.js'
 import {
   databaseOf,
-  detached,
+  copyString,
   innermost,
   normalTime,
   parentOf,
@@ -19,7 +19,7 @@ import {
   type Root,
   type Scope,
   type Tree,
-  type Wanted,
+  type DesiredFile,
 } from './tree.js'
 
 const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
@@ -34,7 +34,7 @@ const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'f
 const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
 printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
 
-export interface Site extends Host, Scope {
+export interface RestoreSite extends Host, Scope {
   readonly service: string
 }
 
@@ -67,11 +67,11 @@ export interface Survey {
  * links. Fails like `runCommand`.
  */
 export function listHost(
-  site: Site,
+  site: RestoreSite,
   onFile: (file: LiveFile) => void,
   parents: readonly ByteString[] = [],
 ): Async<void> {
-  const protectedPaths = site.protectedPaths.map((path) => `-o -path ${quote(exactly(path))}`).join(' ')
+  const protectedPaths = site.protectedPaths.map((path) => `-o -path ${quote(literalPattern(path))}`).join(' ')
   const functions = String.raw`list() {
   if [ -e "$1" ] || [ -L "$1" ]; then
     find "$@" -ignore_readdir_race '(' -name ${DISPLACED_FOLDER} ${protectedPaths} ')' -printf 'P ${FIELDS}' -prune \
@@ -117,9 +117,9 @@ function parseFile(record: string, target: ByteString): LiveFile {
  * @param onFile called for everything within the restored paths
  */
 export function survey(
-  site: Site,
+  site: RestoreSite,
   tree: Tree,
-  matches: (wanted: Wanted, file: LiveFile) => boolean,
+  matches: (wanted: DesiredFile, file: LiveFile) => boolean,
   onFile: (file: LiveFile) => void = () => {},
 ): Async<Survey> {
   return safeTry(async function* () {
@@ -143,8 +143,8 @@ export function survey(
     function visit(file: LiveFile): void {
       const {device, path, type} = file
       if (type === 'directory') {
-        if ((devices.get(parentOf(path)) ?? device) !== device) boundaries.add(detached(path))
-        devices.set(detached(path), detached(device))
+        if ((devices.get(parentOf(path)) ?? device) !== device) boundaries.add(copyString(path))
+        devices.set(copyString(path), copyString(device))
       }
 
       if (innermost(path, roots) === undefined) return
@@ -154,7 +154,7 @@ export function survey(
       const wanted = tree.get(path)
       if (wanted === undefined) {
         if (stays(file)) addWithParents(path, staying)
-        else unwanted.push(detached(path))
+        else unwanted.push(copyString(path))
         return
       }
 
@@ -187,7 +187,7 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
  * Returns the directory whose `DISPLACED_FOLDER` can receive a path by a rename. The parent of the restored path is
  * preferred.
  */
-export function baseOf(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
+export function displacementBase(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
   const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!
   const boundary = innermost(parentOf(path), boundaries)
   if (boundary !== undefined && isWithin(boundary, top)) return boundary
@@ -205,7 +205,7 @@ function parentsToInspect(roots: readonly Root[]): ByteString[] {
 function addWithParents(path: ByteString, paths: Set<ByteString>): void {
   for (const folder of upwardsFrom(path)) {
     if (paths.has(folder)) return
-    paths.add(detached(folder))
+    paths.add(copyString(folder))
   }
 }
 

@@ -5,7 +5,7 @@ import type {Async} from '../../catalog/payload.js'
 import {isWithin} from '../../programs/paths.js'
 import type {ByteString} from '../../programs/tar-format.js'
 import {quote, runScript} from './host.js'
-import {baseOf, type Site, type Survey} from './survey.js'
+import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {parentOf, rebase} from './tree.js'
 
 /** Maximum number of file names in one shell command. */
@@ -67,22 +67,26 @@ export interface Moves {
 }
 
 /** Returns a folder in the `DISPLACED_FOLDER` of a directory. */
-export function storeIn(base: ByteString, name: string): ByteString {
+export function displacedFolderIn(base: ByteString, name: string): ByteString {
   return rebase(`/${DISPLACED_FOLDER}/${name}`, '/', base)
 }
 
 /** Returns where a path is after it was displaced. */
 export function displacedPath(path: ByteString, base: ByteString, id: string): ByteString {
-  return rebase(path, base, storeIn(base, id))
+  return rebase(path, base, displacedFolderIn(base, id))
 }
 
 /** Creates the folders for the displaced files, and returns them. Fails if one exists, so that nothing in it can be overwritten. */
-export function createStores(site: Site, found: Survey, {displaced, id}: Omit<Moves, 'incoming'>): Async<ByteString[]> {
-  const bases = [...new Set(displaced.map((path) => baseOf(path, site.roots, found)))]
+export function createDisplacedFolders(
+  site: RestoreSite,
+  found: Survey,
+  {displaced, id}: Omit<Moves, 'incoming'>,
+): Async<ByteString[]> {
+  const bases = [...new Set(displaced.map((path) => displacementBase(path, site.roots, found)))]
   if (bases.length === 0) return okAsync([])
   const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
   const created = runScript(site, 'create a folder for displaced files', [ENTER, OPEN_STORE, ...commands])
-  return created.map(() => bases.map((base) => storeIn(base, id)))
+  return created.map(() => bases.map((base) => displacedFolderIn(base, id)))
 }
 
 /**
@@ -90,14 +94,15 @@ export function createStores(site: Site, found: Survey, {displaced, id}: Omit<Mo
  * time, so that even the files needed for an SSH login can be replaced. An interruption does not stop the script. Fails
  * like `runCommand`.
  */
-export function swap(site: Site, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
+export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
   // A path that did not exist during the comparison may have been created since.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
     const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
     if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
-    const asideOf = (path: ByteString): ByteString => parentOf(displacedPath(path, baseOf(path, site.roots, found), id))
+    const asideOf = (path: ByteString): ByteString =>
+      parentOf(displacedPath(path, displacementBase(path, site.roots, found), id))
     for (const [target, group] of groupBy(paths, asideOf))
       lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
     const arriving = paths.filter((path) => incoming.has(path))
@@ -119,5 +124,9 @@ export function swap(site: Site, found: Survey, {displaced, id, incoming}: Moves
     }
   }
 
-  return runScript({...site, programs: site.programs.lasting()}, `replace the files of ${site.service}`, commands())
+  return runScript(
+    {...site, programs: site.programs.uninterruptible()},
+    `replace the files of ${site.service}`,
+    commands(),
+  )
 }

@@ -18,7 +18,7 @@ export interface Attributes {
 }
 
 /** The state that a path must have after a restore. If no attributes are given, the path keeps its current ones. */
-export interface Wanted extends Partial<Attributes> {
+export interface DesiredFile extends Partial<Attributes> {
   readonly type: string
   readonly size?: number
   /** The size of the file, not counting sparse holes. */
@@ -35,7 +35,7 @@ export interface Wanted extends Partial<Attributes> {
   state: 'different' | 'missing' | 'same'
 }
 
-export type Tree = Map<ByteString, Wanted>
+export type Tree = Map<ByteString, DesiredFile>
 
 /** A top-level path that a restore makes match the backup. */
 export interface Root {
@@ -97,7 +97,7 @@ export function databaseOf(path: ByteString): ByteString | undefined {
 }
 
 /** Copies a string. A substring would keep the whole chunk in memory from which it was cut. */
-export function detached(text: ByteString): ByteString {
+export function copyString(text: ByteString): ByteString {
   return Buffer.from(text, 'latin1').toString('latin1')
 }
 
@@ -110,7 +110,7 @@ export function shortChecksum(sha256: Buffer): string {
 }
 
 /** Reads the contents of a file from an archive. Returns their checksum, in which holes count as zeros, and their size without holes. */
-export async function measure(entry: TarEntry, take: Take): Promise<{content: string; dataBytes: number}> {
+export async function checksumEntry(entry: TarEntry, take: Take): Promise<{content: string; dataBytes: number}> {
   const hash = createHash('sha256')
   let position = 0
   let dataBytes = 0

@@ -15,8 +15,8 @@ import {Journal, treeBefore, type Attempt} from './journal.js'
 import {countDisplaced, type Outcome} from './report.js'
 import {discardStaged} from './staging.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context, type Steps} from './steps.js'
-import {checkMovable, survey, type Site} from './survey.js'
-import {createStores, swap} from './swap.js'
+import {checkMovable, survey, type RestoreSite} from './survey.js'
+import {createDisplacedFolders, swap} from './swap.js'
 import {parentOf} from './tree.js'
 
 const EXISTS = String.raw`exists() { if [ -e "$1" ] || [ -L "$1" ]; then printf 'yes\0'; else printf 'no\0'; fi; }`
@@ -93,7 +93,7 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   })
 }
 
-function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}: Attempt): Site {
+function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}: Attempt): RestoreSite {
   return {...scope, host, programs, service: name}
 }
 
@@ -125,7 +125,7 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
  * Reverts one attempt at a restore.
  * @param stores receives the folders with the files that this moves aside
  */
-function revert(site: Site, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
+function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
     const tree = treeBefore(attempt)
     // The attempt may have been killed before it moved a path, or an earlier undo may have moved it back.
@@ -140,20 +140,20 @@ function revert(site: Site, attempt: Attempt, id: string, stores: ByteString[]):
     yield* checkMovable(replaced, found)
 
     const displaced = [...found.extras, ...replaced]
-    stores.push(...(yield* createStores(site, found, {id, displaced})))
+    stores.push(...(yield* createDisplacedFolders(site, found, {id, displaced})))
     yield* withCleanup(swap(site, found, {id, displaced, incoming}), async () => discardStaged(site, found))
     return setAttributes(site, tree, found.isSuperuser)
   })
 }
 
-function existing(site: Site, paths: readonly ByteString[]): Async<ReadonlySet<ByteString>> {
+function existing(site: RestoreSite, paths: readonly ByteString[]): Async<ReadonlySet<ByteString>> {
   const commands = paths.map((path) => `exists ${quote(path)}`)
   return queryScript(site, 'find the displaced files', [EXISTS, ...commands]).map(
     (answers) => new Set(paths.filter((_, index) => answers[index] === 'yes')),
   )
 }
 
-function removeEmptyStores(site: Site, stores: readonly ByteString[]): Async<void> {
+function removeEmptyStores(site: RestoreSite, stores: readonly ByteString[]): Async<void> {
   const commands = stores.map(
     (store) => `find ${quote(store)} -type d -empty -delete && rmdir ${quote(parentOf(store))} || :`,
   )

@@ -43,7 +43,7 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
  * share.
  * @param files absent if the source does not read ordinary files
  */
-export function onArray(
+export function withArrayChecks(
   service: ServiceSettings,
   sourceOf: (service: ServiceSettings) => Source,
   files: ServiceFiles | undefined,

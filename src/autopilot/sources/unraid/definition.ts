@@ -4,7 +4,7 @@ import {fail} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Metadata} from '../../databases/restore.js'
-import {parsed} from '../../programs/docker/containers.js'
+import {parseDockerJson} from '../../programs/docker/containers.js'
 import {query} from '../../programs/paths.js'
 import type {Programs} from '../../programs/program.js'
 import {findContainer, isManaged, type Server} from '../../programs/unraid/containers.js'
@@ -105,7 +105,7 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
   return safeTry(async function* () {
     const text = yield* readMetadataFile(metadata, DEFINITION_FILE, programs)
     if (text === '') return ok(undefined)
-    const stored = parsed(text, definitionSchema).unwrapOr(undefined)
+    const stored = parseDockerJson(text, definitionSchema).unwrapOr(undefined)
     const template = stored && (await parseTemplate(stored.template.file, stored.template.text))
     if (template?.name === name) return ok({template, autostart: stored?.autostart})
     return fail('refused', `${DEFINITION_FILE} in the backup has no valid template for the container ${name}`, {

@@ -1,6 +1,6 @@
 import {posix} from 'node:path'
 import {isOnShare, sharePath} from '../../programs/unraid/shares.js'
-import {HERE, hostLocation, repositoryAddress, repositoryHost, shareServer} from '../../settings/location.js'
+import {THIS_MACHINE, hostLocation, repositoryAddress, repositoryHost, shareServer} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../settings/settings.js'
 import {pathInShare} from '../../state/backup-folder.js'
 
@@ -23,7 +23,7 @@ export function folderOnServer(
   const address = repositoryAddress(settings) ?? settings.root ?? ''
   const [server, path] = address.startsWith('/') ? mountedFrom(address, locate(address)) : sftpFolder(address)
   const namesOf = (name: string): readonly string[] => hostLocation(name.toLowerCase()).with
-  const own = host === undefined ? [HERE] : namesOf(host.destination.replace(/^.*@/, ''))
+  const own = host === undefined ? [THIS_MACHINE] : namesOf(host.destination.replace(/^.*@/, ''))
   if (server === undefined || !namesOf(server).some((name) => own.includes(name))) return undefined
   return isOnShare(path) ? sharePath(posix.resolve(path)) : undefined
 }

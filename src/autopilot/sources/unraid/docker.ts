@@ -1,6 +1,6 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
 import type {Async} from '../../catalog/payload.js'
-import {recall, remember} from '../../programs/docker/compose-memory.js'
+import {loadProjectMemory, saveProjectMemory} from '../../programs/docker/compose-memory.js'
 import {outermost} from '../../programs/paths.js'
 import type {Programs} from '../../programs/program.js'
 import {readComposePlugin, type PluginProject} from '../../programs/unraid/compose-plugin.js'
@@ -114,8 +114,8 @@ export function pluginProject(service: ServiceSettings, programs: Programs): Asy
       name === undefined ? invocation.folder === path : invocation.name === name,
     )
     const location = {path, host, project: name}
-    if (project !== undefined && recall(location, programs).invocation === undefined)
-      remember(location, {invocation: project.invocation}, programs)
+    if (project !== undefined && loadProjectMemory(location, programs).invocation === undefined)
+      saveProjectMemory(location, {invocation: project.invocation}, programs)
     return project
   })
 }

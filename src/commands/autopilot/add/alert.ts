@@ -44,7 +44,7 @@ export default class AutopilotAddAlert extends AddCommand {
   protected override readonly needsGuests = false
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    await this.fileAlone()
+    await this.fileSettings()
     const server: Question = {...ntfyServerQuestion('--server'), when: (answers) => answers['type']?.[0] === ntfy.type}
     const mayBeNtfy = [undefined, ntfy.type].includes(typed.args['type'] as string | undefined)
     const needsServer = mayBeNtfy && typed.flags['url-file'] === undefined && typed.flags['yes'] !== true
@@ -69,7 +69,7 @@ export default class AutopilotAddAlert extends AddCommand {
     if (flags.server !== undefined && !createsTopic)
       this.fail('usage', '--server works only with the type ntfy, and without --url-file')
     // A duplicate is refused before the user types any secret.
-    this.unwrap(checkName('notification channel', name, (await this.fileAlone()).channels))
+    this.unwrap(checkName('notification channel', name, (await this.fileSettings()).channels))
     const newTopic = createsTopic ? this.unwrap(newTopicUrl(flags.server)) : undefined
     const mayAsk = this.prompt.possible && !flags.yes
     const wanted = settingsOf(kind).filter(({key, schema}) => schema === undefined && !(createsTopic && key === 'url'))

@@ -38,7 +38,7 @@ export default class AutopilotAddCheck extends AddCommand {
   }
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    const {services} = await this.autopilotFile()
+    const {services} = await this.settingsWithGuests()
     const choices = typed.flags['new'] ? [] : services.map(({name, type}) => ({value: name, text: `${name}  ${type}`}))
     return [
       ...unanswered([{key: 'service', ask: 'Service to check:', choices: () => choices}], typed),
@@ -87,7 +87,7 @@ export default class AutopilotAddCheck extends AddCommand {
       },
       next: [`run all checks of ${name}`, `check ${name}`],
     }
-    const before = checksOf(await this.autopilotFile(), name)
+    const before = checksOf(await this.settingsWithGuests(), name)
     const after = checksOf(await this.settingsWith(addition), name)
     if (after.slice(0, -1).some((other) => isDeepStrictEqual(other, after.at(-1))))
       this.fail('already-exists', `${name} already has this ${kind.type} check`)

@@ -47,7 +47,7 @@ export default class AutopilotAddCopy extends AddCommand {
   protected override readonly needsGuests = false
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    await this.fileAlone()
+    await this.fileSettings()
     return copyQuestions(typed, this.environment)
   }
 

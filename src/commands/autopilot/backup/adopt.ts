@@ -25,7 +25,7 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
   async run(): Promise<object> {
     const {args} = await this.parse(AutopilotBackupAdopt)
     const name = args.destination
-    const {copies} = await this.autopilotFile()
+    const {copies} = await this.settingsWithGuests()
     if (name !== undefined) await this.named(copies, [name], 'destination')
     const autopilot = await this.open('create')
     const {replicas} = await this.unwrap(adoptDestination(autopilot, name))

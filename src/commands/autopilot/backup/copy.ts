@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
-import {COPIES} from '../../../autopilot/cli/run-words.js'
+import {COPIES} from '../../../autopilot/cli/run-texts.js'
 import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
 import {acknowledgeReported} from '../../../autopilot/jobs/findings.js'
 import {refreshTargets} from '../../../autopilot/jobs/scrub.js'
@@ -28,7 +28,7 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
     }),
   }
 
-  protected override readonly unrecorded = 'copies are made, but not recorded, and old ones are kept'
+  protected override readonly memoryFallbackNote = 'copies are made, but not recorded, and old ones are kept'
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)

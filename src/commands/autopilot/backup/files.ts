@@ -27,7 +27,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
   }
   static override flags = {path: textFlag('List only this file or folder.', 'PATH'), ...listFlags, ...backupFlags}
 
-  protected override readonly unrecorded = 'this command continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupFiles)

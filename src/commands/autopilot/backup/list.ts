@@ -18,11 +18,11 @@ export default class AutopilotBackupList extends AutopilotCommand {
   static override strict = false
   static override flags = listFlags
 
-  protected override readonly unrecorded = 'this command continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotBackupList)
-    const {services: all} = await this.autopilotFile()
+    const {services: all} = await this.settingsWithGuests()
     const services =
       argv.length === 0
         ? all.filter(({backup, isGone}) => backup || isGone)

@@ -19,9 +19,9 @@ import {
 } from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {withDate} from '../../../autopilot/cli/held-backups.js'
-import {RestoreRuns, type RestoreOrder} from '../../../autopilot/jobs/restore.js'
+import {RestoreRuns, type RestoreJob} from '../../../autopilot/jobs/restore.js'
 import {clearFolder, isEmptyOrNew} from '../../../autopilot/sources/restore-files.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {defined} from '../../../domain/defined.js'
 import {makePlan} from '../../../services/operation/plan.js'
@@ -65,7 +65,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     ...confirmFlags,
   }
 
-  protected override readonly unrecorded = 'the restore continues, but is not recorded'
+  protected override readonly memoryFallbackNote = 'the restore continues, but is not recorded'
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupRestore)
@@ -83,7 +83,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const {autopilot, flags, service} = context
     const {inPlace, target} = where
     const runs = autopilot.part(RestoreRuns)
-    const orderFor = (from: Backup, wanted: WantedPath | undefined): Async<RestoreOrder> =>
+    const orderFor = (from: Backup, wanted: WantedPath | undefined): Async<RestoreJob> =>
       wanted === undefined
         ? okAsync({...where, from})
         : findPart(autopilot, service, from, wanted).map((part) => ({...where, from, part}))
@@ -110,7 +110,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
 
     const {confirmation, preview, text, warnings} = plan
     const apply = (): Async<object> => withCopies(context, backup, restoreFrom)
-    return carryOut(this, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
+    return runChange(this, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
       planned: () => (inPlace ? withDate(text, backup) : text),
       done: () => summary,
       progress: `restore ${part?.path ?? shortBackupId(backup.id)}`,

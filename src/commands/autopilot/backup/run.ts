@@ -6,13 +6,13 @@ import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
 import {BackupRuns} from '../../../autopilot/jobs/backup.js'
 import {keptBundleNotes, storeExport, storeFirstBundle} from '../../../autopilot/jobs/export.js'
 import {isLostGuests} from '../../../autopilot/jobs/lost-guests.js'
-import {isAway} from '../../../autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../../autopilot/settings/run.js'
 import {ScanBatch} from '../../../autopilot/jobs/scan.js'
 import {primaryTarget} from '../../../autopilot/settings/target.js'
 import type {DestinationForecast} from '../../../autopilot/jobs/forecast.js'
 import {reportSpace, withProblems} from '../../../autopilot/cli/findings.js'
 import {Monitor} from '../../../autopilot/monitoring/monitor.js'
-import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/run-words.js'
+import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/run-texts.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 
 export default class AutopilotBackupRun extends AutopilotCommand {
@@ -39,8 +39,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     }),
   }
 
-  protected override readonly isPatient = true
-  protected override readonly unrecorded = 'backups are made, but not recorded, and old ones are kept'
+  protected override readonly runsAtLowPriority = true
+  protected override readonly memoryFallbackNote = 'backups are made, but not recorded, and old ones are kept'
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
@@ -75,7 +75,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
         onPhase('storing the recovery bundle')
         const exported = await storeExport(autopilot, clusterExport)
         // Do not report an unreachable host again: the backups have already reported it.
-        if (exported.isErr() && !isAway(exported.error) && !isLostGuests(exported.error))
+        if (exported.isErr() && !isUnreachableFailure(exported.error) && !isLostGuests(exported.error))
           this.note(`cannot store the recovery bundle: ${exported.error.message}`)
         for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
       }

@@ -28,7 +28,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
     from: textFlag('Verify the backup copies at this destination instead of the primary backups.', 'PLACE'),
   }
 
-  protected override readonly isPatient = true
+  protected override readonly runsAtLowPriority = true
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupVerify)

@@ -75,7 +75,7 @@ The backup coverage check ignores incomplete backups, damaged backups and the sa
       this.signal,
     )
     if (report.isOk()) {
-      await this.warnOfClocks()
+      await this.warnAboutClockSkew()
       this.notify(report.value)
       const bad = report.value.guests.filter(({coverage}) => coverage !== 'ok')
       if (maxAge !== undefined && bad.length > 0) {

@@ -1,6 +1,6 @@
 import {backupArg, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, parallelFlags, alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
 import {asTime} from '../../../cli/output/human.js'
 import {ownerLabel, type Backup} from '../../../domain/backup/backup.js'
@@ -40,7 +40,7 @@ To delete backups according to a retention policy, use "backup prune".`
       found.set(`${backup.node} ${backup.volume}`, backup)
     }
 
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets: [...found.values()],

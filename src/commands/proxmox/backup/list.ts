@@ -4,7 +4,7 @@ import {backupPlaceFlags, backupPlaces} from '../../../cli/backup/place-flags.js
 import {BaseCommand} from '../../../cli/base-command.js'
 import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import type {Backup} from '../../../domain/backup/backup.js'
-import {chosenOneWay} from '../../../domain/guest/choose.js'
+import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
@@ -38,7 +38,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
   async run(): Promise<Backup[]> {
     const {argv, flags} = await this.parse(BackupList)
     const names = argv as string[]
-    this.unwrap(chosenOneWay({names, selectors: flags.selector ?? [], all: false}))
+    this.unwrap(checkSingleSelection({names, selectors: flags.selector ?? [], all: false}))
     const inventory = await this.use(BackupInventoryService)
     const guests = await this.use(GuestService)
     const selected = flags.selector === undefined ? [] : await this.unwrap(guests.list(undefined, flags.selector))
@@ -47,7 +47,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
     const {backups, unseen} = await this.unwrap(inventory.list(backupPlaces(flags), owners, this.signal))
     for (const {node, reason, storage} of unseen)
       await this.warning(`backups on storage ${storage} of ${node} are missing: ${reason}`)
-    await this.warnIfBlind(backups)
+    await this.warnIfLackingPrivileges(backups)
     const now = (await this.connection()).serverTime()
     const ageOf = (backup: Backup): number => now - Date.parse(backup.time)
     const chosen = backups.filter(

@@ -11,10 +11,10 @@ import {
 } from '../../../cli/flags.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 import {defined} from '../../../domain/defined.js'
 import {guestNoun} from '../../../domain/guest.js'
-import {chosenOneWay} from '../../../domain/guest/choose.js'
+import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
 import {BackupInventoryService, type Owner} from '../../../services/backup/find.js'
 import {BackupPruneService} from '../../../services/backup/prune.js'
@@ -61,18 +61,18 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const names = argv as string[]
     if (names.length === 0 && flags.selector === undefined && !flags.all)
       this.fail('usage', 'missing guest', {hint: 'Name guests, or use -l/--selector or --all'})
-    this.unwrap(chosenOneWay({names, selectors: flags.selector ?? [], all: flags.all}))
+    this.unwrap(checkSingleSelection({names, selectors: flags.selector ?? [], all: flags.all}))
     const keep = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const owners = flags.all ? undefined : await this.owners(names, flags.selector)
     const service = await this.use(BackupPruneService)
     const targets = await this.unwrap(
       service.plan({places: backupPlaces(flags), trustServer: flags['trust-server'], ...defined({keep, owners})}),
     )
-    await this.warnOfClocks()
+    await this.warnAboutClockSkew()
     if (keep !== undefined && keepsAll(keep)) this.note('these rules keep every backup')
     else if (targets.length === 0) this.note('no backups found')
     const count = targets.reduce((sum, {preview}) => sum + preview.removed, 0)
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets,

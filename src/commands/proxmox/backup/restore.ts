@@ -5,7 +5,7 @@ import {backupArg} from '../../../cli/backup/backup-command.js'
 import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
 import {restoredText, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -73,7 +73,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh}))
     const {target} = plan.prepared
-    const result = await carryOut(
+    const result = await runChange(
       this,
       plan,
       {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},

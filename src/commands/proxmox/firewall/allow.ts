@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {UndoableCommand} from '../../../cli/entry/undoable-command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
@@ -41,7 +41,7 @@ export default class FirewallAllow extends UndoableCommand {
     const gaps = ({missing: left}: OpenPort) => left.map(({fix, message}) => `  ${message}: ${fix}`)
     const affectsNodes = enable && missing.some((gap) => gap.missing === 'cluster')
     const make = (guarded: typeof plan) =>
-      carryOut(this, guarded, flags, {
+      runChange(this, guarded, flags, {
         planned: (preview) =>
           [
             preview.changed ? `would allow ${rule}` : `${rule} is already allowed`,

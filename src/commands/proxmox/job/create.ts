@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {dryRunFlag, textFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {jobFlags, jobRequest, scheduleFlag} from '../../../cli/job/flags.js'
 import {jobText} from '../../../cli/job/table.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -82,6 +82,6 @@ The command warns you if a selected guest is on a node that cannot access the st
     const guests = argv as string[]
     const options = {...DEFAULTS, ...request, ...(guests.length > 0 && {guests}), enabled: !flags.disable}
     const jobs = await this.use(BackupJobService)
-    return carryOut(this, await this.unwrap(jobs.planCreate(flags.id, options)), flags, jobText('create'))
+    return runChange(this, await this.unwrap(jobs.planCreate(flags.id, options)), flags, jobText('create'))
   }
 }

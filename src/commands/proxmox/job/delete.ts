@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../../cli/flags.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
 
@@ -21,7 +21,7 @@ export default class JobDelete extends BaseCommand {
     const targets = [...new Set(argv as string[])]
     const several = targets.length > 1
     const jobs = await this.use(BackupJobService)
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets,

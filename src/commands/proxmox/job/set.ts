@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {jobFlags, jobGuestFlags, jobRequest, scheduleFlag, unsetFlag} from '../../../cli/job/flags.js'
 import {jobText} from '../../../cli/job/table.js'
 import {defined} from '../../../domain/defined.js'
@@ -61,6 +61,6 @@ The exit code is 6 if someone else changes the job at the same time.`
         ...(guests.length > 0 && {guests}),
       }),
     )
-    return carryOut(this, plan, flags, jobText('change'))
+    return runChange(this, plan, flags, jobText('change'))
   }
 }

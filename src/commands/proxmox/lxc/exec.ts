@@ -1,5 +1,5 @@
 import {Flags} from '@oclif/core'
-import {runInContainer, wayTo} from '../../../cli/shell/container-shell.js'
+import {runInContainer, describeSshRoute} from '../../../cli/shell/container-shell.js'
 import {execFlags, GuestExecCommand, type ExecEnd, type ExecFlags} from '../../../cli/shell/exec-command.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -43,7 +43,7 @@ homelab exits with the exit code of the command that ran in the container. If yo
     const target = await this.unwrap(new NodeSshService(await this.pve(), ssh).target(container.node))
     const {runtime, printsBytes} = this
     const terminal = runtime.stdin.isTTY && runtime.stdout.isTTY && printsBytes
-    this.detail(wayTo(container, target))
+    this.detail(describeSshRoute(container, target))
     const end = await this.unwrap(
       runInContainer(new Ssh(runtime, await this.pve()), container, target, {
         command,

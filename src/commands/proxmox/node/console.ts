@@ -19,7 +19,7 @@ export default class NodeConsole extends ConsoleCommand {
 
   override async run(): Promise<ConsoleReport> {
     const {args, flags} = await this.parse(NodeConsole)
-    return this.sit(flags, async (service) => {
+    return this.runSession(flags, async (service) => {
       const node = this.unwrap(await nodeOf(args, await this.pve()))
       return service.openNode(node)
     })

@@ -7,7 +7,7 @@ import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/no
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {DrainService, type Drained} from '../../../services/migration/drain.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 
 export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
@@ -68,7 +68,7 @@ export default class NodeDrain extends NodeMoveCommand {
     }
 
     if (plan.changes && !flags.yes && !flags['dry-run'] && !this.prompt.possible) this.note(planText(plan.preview))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: planText,
       done: doneText,
       // Prompt only in a terminal. Scripts need no --yes, because `node return` undoes a drain.

@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {NodeInfoService} from '../../../services/node/info.js'
 import {NodeRepositoriesService, type SwitchedRepositories} from '../../../services/node/repositories.js'
@@ -25,7 +25,7 @@ export default class NodeNoSubscription extends BaseCommand {
     const {argv, flags} = await this.parse(NodeNoSubscription)
     const nodes = await this.unwrap((await this.use(NodeInfoService)).select(argv.map(String)))
     const repositories = await this.use(NodeRepositoriesService)
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets: nodes,

@@ -3,8 +3,8 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {ReturnService, type HomePlan, type Returned} from '../../../services/migration/return.js'
-import {carryOut} from '../../../cli/change.js'
+import {ReturnService, type NodeReturnPlan, type Returned} from '../../../services/migration/return.js'
+import {runChange} from '../../../cli/change.js'
 
 export default class NodeReturn extends NodeMoveCommand {
   static override summary = 'Move guests back to a drained node.'
@@ -25,7 +25,7 @@ export default class NodeReturn extends NodeMoveCommand {
     const node = await this.unwrap(nodeOf(args, await this.pve()))
     const returns = new ReturnService(await this.pve(), await this.drainSettings({...flags, 'with-local-disks': true}))
     const plan = await this.unwrap(returns.plan(node, flags.parallel, this.waitOptions(flags)))
-    const result = await carryOut(this, plan, flags, {
+    const result = await runChange(this, plan, flags, {
       planned: planText,
       done: (done) => (plan.preview.known ? doneText(done) : planText(plan.preview)),
     })
@@ -34,7 +34,7 @@ export default class NodeReturn extends NodeMoveCommand {
   }
 }
 
-function planText({blocked, byHa, known, maintenance, moves, node, starts}: HomePlan): string {
+function planText({blocked, byHa, known, maintenance, moves, node, starts}: NodeReturnPlan): string {
   if (!known) return `Nothing to move back: no drain of ${node} was run on this machine`
   if (blocked.length + moves.length + starts.length === 0 && !maintenance) return `All guests are back on ${node}`
   return [

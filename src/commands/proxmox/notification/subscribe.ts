@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {EVENTS, NotificationService} from '../../../services/entry/notifications.js'
 
@@ -32,7 +32,7 @@ export default class NotificationSubscribe extends BaseCommand {
     const notifications = await this.use(NotificationService)
     const plan = await this.unwrap(notifications.planSubscribe({target, url, event: flags.event}))
     const text = `${flags.event === 'all' ? 'all notifications' : flags.event.replace('-', ' ')} to ${target}`
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: () => `would send ${text}`,
       done: () => `Proxmox VE now sends ${text}; to try it: homelab proxmox notification target test ${target}`,
       nameKey: 'target',

@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
 import {counted} from '../../../domain/text/lines.js'
 import {StorageRemovalService, type RemovedStorage} from '../../../services/storage/remove.js'
@@ -30,7 +30,7 @@ Unless you pass --force, the command refuses to remove a storage that is in use.
     const {storage} = args
     const service = await this.use(StorageRemovalService)
     const plan = await this.unwrap(service.plan(storage, {...flags, signal: this.signal}))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: (preview) => `would remove storage "${storage}"; ${keptText(preview)}`,
       done: (removed) => `storage "${storage}" was removed; ${keptText(removed)}`,
       question: `Remove storage "${storage}"?`,

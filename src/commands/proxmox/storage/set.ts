@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOut} from '../../../cli/change.js'
+import {runChange} from '../../../cli/change.js'
 import {dryRunFlag, parallelFlags} from '../../../cli/flags.js'
 import {namesAndPairs, readPairs} from '../../../cli/guest-config/pairs.js'
 import {nativeFlag} from '../../../cli/storage/flags.js'
@@ -38,7 +38,7 @@ If someone else changes the storage at the same time, nothing is applied and the
     const secrets = storageSecrets(flags, undefined, {prompt, runtime})
     const changes = await this.use(StorageChangeService)
     const plan = await this.unwrap(changes.planChange(name, settings, secrets, flags.parallel))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: (preview) => changeText(plan.before, preview),
       done: (outcome) =>
         `storage "${name}"${outcome.changed ? ' was changed' : ': no changes'}\n\n${storageText(outcome)}`,

@@ -36,7 +36,7 @@ Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot
     for (const place of offline) await this.warning(leftOut(place))
     for (const {message} of failed) await this.warning(message)
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
-    await this.warnIfBlind(storages)
+    await this.warnIfLackingPrivileges(storages)
     return flags['by-guest']
       ? this.present([...guests], {columns: guestUsageColumns, empty: 'no disks or backups found'})
       : this.present([...storages], {columns: usageColumns, empty: 'no storages found'})

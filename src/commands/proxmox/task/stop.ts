@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 import {dryRunFlag, waitFlags} from '../../../cli/flags.js'
 import {readUpid} from '../../../domain/task/upid.js'
 import {TaskService} from '../../../services/task/tasks.js'
@@ -26,7 +26,7 @@ export default class TaskStop extends BaseCommand {
     const targets = [...new Set(argv as string[])]
     for (const upid of targets) this.unwrap(readUpid(upid))
     const tasks = await this.use(TaskService)
-    return carryOutAll(
+    return runChanges(
       this,
       {targets, several: targets.length > 1, nameOf: String, plan: (upid) => tasks.planStop(upid)},
       {...flags, parallel: targets.length},

@@ -6,7 +6,7 @@ import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {imageNamed} from '../../../domain/template/image-catalogue.js'
 import {TemplateBuildService} from '../../../services/template/build.js'
-import {carryOutAll, plannedTogether} from '../../../cli/change.js'
+import {runChanges, plannedTogether} from '../../../cli/change.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
   static override summary = 'Build a VM template from an official cloud image.'
@@ -60,7 +60,7 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
       if (!request.keepImage) await this.deleteImagesAtEnd(flags)
     }
 
-    return carryOutAll(
+    return runChanges(
       this,
       plannedTogether(plans, ({node}) => node, flags.nodes !== undefined),
       flags,

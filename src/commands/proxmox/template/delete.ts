@@ -1,6 +1,6 @@
 import {FileDeleteCommand} from '../../../cli/file/delete-command.js'
 import type {Failure} from '../../../domain/failure.js'
-import {topicOf, guestLabel, guestsCalled} from '../../../domain/guest.js'
+import {topicOf, guestLabel, findGuestsByName} from '../../../domain/guest.js'
 import {ClusterService} from '../../../services/cluster/status.js'
 
 export default class TemplateDelete extends FileDeleteCommand {
@@ -16,7 +16,7 @@ export default class TemplateDelete extends FileDeleteCommand {
   protected override async explain(failed: Failure, name: string): Promise<Failure> {
     if (failed.kind !== 'not-found') return failed
     const cluster = await this.use(ClusterService)
-    const [guest] = guestsCalled((await cluster.listTemplates()).unwrapOr([]), name)
+    const [guest] = findGuestsByName((await cluster.listTemplates()).unwrapOr([]), name)
     if (guest === undefined) return failed
     const topic = topicOf(guest.type)
     return {

@@ -6,7 +6,7 @@ import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {refreshedText, refreshPreviewText} from '../../../cli/template/refreshed-text.js'
 import {defined} from '../../../domain/defined.js'
 import {TemplateRefreshService} from '../../../services/template/refresh.js'
-import {carryOutAll} from '../../../cli/change.js'
+import {runChanges} from '../../../cli/change.js'
 
 export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'
@@ -64,7 +64,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
     const targets = await this.unwrap(service.find(names))
     if (targets.length === 0) this.note('no templates found that were built by homelab proxmox template build')
     if (!flags['keep-image'] && !flags['dry-run']) await this.deleteImagesAtEnd(flags)
-    return carryOutAll(
+    return runChanges(
       this,
       {
         targets,

@@ -35,7 +35,7 @@ export function writeFirewalls(changes: readonly Change[], {reader, wait}: Write
       wait.onStep?.({text: what})
       const digest = yield* digestFor(step, reader.fresh())
       const request = requestOf(reader, step, typeof digest === 'string' ? {digest} : {})
-      yield* reader.pve.repository(EntryRepository).carryOut(`change ${step.key} of firewall ${step.owner}`, request)
+      yield* reader.pve.repository(EntryRepository).sendRequest(`change ${step.key} of firewall ${step.owner}`, request)
     }
 
     return ok(undefined)

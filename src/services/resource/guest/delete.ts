@@ -3,7 +3,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Backup} from '../../../domain/backup/backup.js'
 import {excludedDisks} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
-import {doomedDisks} from '../../../domain/device/deletion.js'
+import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {isCloudInitVolume} from '../../../domain/device/disks.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {topicOf, type Guest} from '../../../domain/guest.js'
@@ -40,7 +40,7 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
     if (planned.isErr() && !isDeletedWithClones(planned.error, context)) return err(planned.error)
     const backup = yield* requireBackup(guest, config, context)
 
-    const volumes = doomedDisks(guest, config).map(({volume}) => volume)
+    const volumes = volumesToDelete(guest, config).map(({volume}) => volume)
     const {backupJobs = [], haState, replicationJobs = []} = planned.isOk() ? planned.value.preview : {}
     const references = [
       ...(haState === undefined ? [] : ['high availability']),
@@ -158,10 +158,10 @@ function backupGap(
     // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))
     const excluded = new Set(excludedDisks(guest.type, values).map(({key}) => key))
-    const saved = doomedDisks(guest, values).filter(({key = ''}) => !excluded.has(key) && !key.startsWith('unused'))
+    const saved = volumesToDelete(guest, values).filter(({key = ''}) => !excluded.has(key) && !key.startsWith('unused'))
     // A disk whose removal is pending is missing from the configuration.
     const {config, running} = yield* readState(reader, guest)
-    const lost = [...doomedDisks(guest, config), ...doomedDisks(guest, running)]
+    const lost = [...volumesToDelete(guest, config), ...volumesToDelete(guest, running)]
       .filter(({volume}) => !isCloudInitVolume(volume) && !saved.some((disk) => disk.volume === volume))
       .map(({key}) => key)
     return ok(lost.length === 0 ? undefined : `its newest backup does not contain ${[...new Set(lost)].join(', ')}`)

@@ -4,7 +4,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import type {ByteSource} from '../../../domain/text/bytes.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {VolumeFileService} from '../../file/files.js'
-import {placesOf} from '../../file/place.js'
+import {storagesForContent} from '../../file/place.js'
 import {FileUploadService} from '../../file/upload.js'
 import {Inventory} from '../../lookup/inventory.js'
 import type {ApplyOptions} from '../../operation/plan.js'
@@ -22,7 +22,7 @@ export function archiveStorage(pve: Pve, node: string): ResultAsync<string, Fail
     .repository(Inventory)
     .resources(undefined, 'all')
     .andThen((resources) => {
-      const [storage] = placesOf('vztmpl', resources, {node})
+      const [storage] = storagesForContent('vztmpl', resources, {node})
         .toSorted((a, b) => Number(a.shared) - Number(b.shared) || (a.storage < b.storage ? -1 : 1))
         .map((place) => place.storage)
       return storage === undefined

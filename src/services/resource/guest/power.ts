@@ -7,7 +7,7 @@ import {pollDelay} from '../../../domain/task/task.js'
 import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../guest/power.js'
-import {patience} from '../../operation/wait-options.js'
+import {pollingOptions} from '../../operation/wait-options.js'
 import type {Assessment, WriteContext} from '../kind.js'
 
 /** Checks a change of the power state. */
@@ -49,7 +49,7 @@ export function restartGuest(guest: Guest, {reader: {pve}, wait}: WriteContext):
     }
     return until<Result<void, Failure>>(
       isRunning,
-      patience(wait, pve.clock, pollDelay, `the start of ${guestLabel(guest)}`),
+      pollingOptions(wait, pve.clock, pollDelay, `the start of ${guestLabel(guest)}`),
     )
   })
 }

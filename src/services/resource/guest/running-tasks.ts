@@ -6,7 +6,7 @@ import {until} from '../../../domain/time/until.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../lookup/inventory.js'
-import {patience, type WaitOptions} from '../../operation/wait-options.js'
+import {pollingOptions, type WaitOptions} from '../../operation/wait-options.js'
 
 /** Matches the types of tasks that `apply` starts for guests. */
 const GUEST_TASKS =
@@ -35,5 +35,5 @@ export async function awaitGuestTasks(pve: Pve, options: WaitOptions): Promise<R
     return undefined
   }
 
-  return until<Result<void, Failure>>(poll, patience(options, pve.clock, pollDelay, what))
+  return until<Result<void, Failure>>(poll, pollingOptions(options, pve.clock, pollDelay, what))
 }

@@ -1,6 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 
-import {doomedDisks} from '../../../domain/device/deletion.js'
+import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {storageOf} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import {createdAt} from '../../../domain/guest-config/origin.js'
@@ -59,7 +59,7 @@ export function isUntouched(
 
     // A volume that is older than the guest was attached to it. Some storages, such as ZFS, do not report the age.
     const earliestMs = pve.serverClock.now() - agoMs
-    for (const {volume} of doomedDisks(guest, config)) {
+    for (const {volume} of volumesToDelete(guest, config)) {
       const filter = {vmid: guest.vmid}
       const volumes = yield* pve.repository(NodeStorageRepository).volumes(guest.node, storageOf(volume) ?? '', filter)
       if (Date.parse(volumes.find((found) => found.volume === volume)?.createdAt ?? '') < earliestMs) return ok(false)

@@ -1,7 +1,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
 import {defined} from '../../../domain/defined.js'
-import {usualFormat, withDiskFormats} from '../../../domain/device/disk-format.js'
+import {defaultDiskFormat, withDiskFormats} from '../../../domain/device/disk-format.js'
 import {proxmoxSize} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import {readOrigin, withOrigin, withoutOrigin} from '../../../domain/guest-config/origin.js'
@@ -132,7 +132,7 @@ function moveAndGrow(
     if (isMove) {
       const storage = disk?.storage ?? ''
       const storages = yield* pve.repository(NodeStorageRepository).list(guest.node)
-      const usual = usualFormat(storages.find((other) => other.storage === storage)?.type)
+      const usual = defaultDiskFormat(storages.find((other) => other.storage === storage)?.type)
       const format = guest.type === 'qemu' && key !== 'tpmstate0' ? (disk?.format ?? usual) : undefined
       const options = {storage, deleteSource: false, ...defined({format, digest: digestOf(state)})}
       state = yield* finished(configs.move(guest, key, options), `move ${key}`, guest, context)

@@ -48,7 +48,7 @@ export const NODE_KIND: ResourceKind = {
   write: (change, {reader}) =>
     safeTry(async function* () {
       for (const request of requestsFor(change, reader))
-        yield* reader.pve.repository(EntryRepository).carryOut(`change the node ${change.id}`, request)
+        yield* reader.pve.repository(EntryRepository).sendRequest(`change the node ${change.id}`, request)
       return ok(undefined)
     }),
   touchedBy: ({path}) => ['config', 'dns', 'time'].flatMap((end) => matchPath(`/nodes/{node}/${end}`, path) ?? []),

@@ -11,7 +11,7 @@ import type {Listed} from '../../../../src/autopilot/catalog/destination.js'
 import type {ArchiveFile, Async, Payload} from '../../../../src/autopilot/catalog/payload.js'
 import type {Receipt} from '../../../../src/autopilot/catalog/records.js'
 import {SigningKey} from '../../../../src/autopilot/destinations/signing.js'
-import {isAway} from '../../../../src/autopilot/settings/run.js'
+import {isUnreachableFailure} from '../../../../src/autopilot/settings/run.js'
 import {failAsync} from '../../../../src/domain/failure.js'
 import {ArchiveLab, flipByte, streamOf} from '../../../helpers/autopilot/archive-lab.js'
 import {
@@ -391,7 +391,7 @@ describe('archive folders', () => {
       const first = (await list('usb')).medium
       fs.renameSync(lab.at('usb'), lab.at('first-disk'))
       const refusal = await failed((await lab.open('usb')).list({known: []}))
-      expect(isAway(refusal)).to.equal(true)
+      expect(isUnreachableFailure(refusal)).to.equal(true)
       expect(refusal.hint).to.match(/homelab autopilot backup adopt usb$/)
       await succeeded((await lab.open('usb')).adopt!())
       const second = (await list('usb')).medium
@@ -400,14 +400,14 @@ describe('archive folders', () => {
       fs.renameSync(lab.at('first-disk'), lab.at('usb'))
       expect((await list('usb')).medium).to.equal(first)
       fs.writeFileSync(lab.at('usb/.homelab-backups'), 'a-third-disk\n')
-      expect(isAway(await failed((await lab.open('usb')).list({known: []})))).to.equal(true)
+      expect(isUnreachableFailure(await failed((await lab.open('usb')).list({known: []})))).to.equal(true)
     })
 
     it('a disk that disappears after a replica was opened does not make it damaged', async () => {
       const receipt = await backUp()
       const payload = await succeeded((await lab.open()).get(receipt, ({message}) => expect.fail(message)))
       fs.renameSync(lab.at('backup'), lab.at('unplugged'))
-      expect(isAway(await failed(contentsOf(payload)))).to.equal(true)
+      expect(isUnreachableFailure(await failed(contentsOf(payload)))).to.equal(true)
     })
 
     it('a link in place of the marker is never written through, and adopting replaces it', async () => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {assess, soundParent} from '../../../../src/autopilot/catalog/verdict.js'
+import {assess, intactParent} from '../../../../src/autopilot/catalog/verdict.js'
 import {chooseBackup} from '../../../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../../../src/autopilot/jobs/restore.js'
 import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
@@ -42,9 +42,9 @@ describe('the backup job', () => {
     for (let read = 1; read <= 30; read++)
       catalog.observe(lab.target(), id, {kind: 'read', at: at + read, sizeBytes, ...defined({checksum})})
     expect(assess(replicas()[1]!).condition).to.equal('damaged')
-    expect(soundParent(replicas())).to.equal(undefined)
+    expect(intactParent(replicas())).to.equal(undefined)
     const {run} = await lab.night()
-    expect(soundParent(replicas())).to.include({run})
+    expect(intactParent(replicas())).to.include({run})
   })
 
   it('a pooled destination is pruned once per run, and the results and the run history name the deleted backups', async () => {

@@ -1,11 +1,11 @@
 import {expect} from 'chai'
 
 import {toDesired} from '../../../../src/autopilot/recover/cluster/desired.js'
-import {lackOf} from '../../../../src/autopilot/recover/cluster/devices.js'
+import {missingResourceOf} from '../../../../src/autopilot/recover/cluster/devices.js'
 import {planHostFirewalls} from '../../../../src/autopilot/recover/cluster/firewall.js'
 import {mapNodes, parseUserMap} from '../../../../src/autopilot/recover/cluster/mapping.js'
 import {NetworkPlan} from '../../../../src/autopilot/recover/cluster/network.js'
-import type {Saved} from '../../../../src/autopilot/recover/cluster/saved.js'
+import type {SavedResource} from '../../../../src/autopilot/recover/cluster/saved.js'
 import {settingsAfter} from '../../../../src/autopilot/recover/cluster/settings-after.js'
 import {planStorages} from '../../../../src/autopilot/recover/cluster/storages.js'
 import type {TargetNode} from '../../../../src/autopilot/recover/cluster/target.js'
@@ -33,11 +33,11 @@ function newNode(interfaces: Record<string, Settings> = {vmbr0: MANAGEMENT}): Ta
   }
 }
 
-const resource = (kind: string, id: string, settings: Settings): Saved => ({kind, id, settings})
+const resource = (kind: string, id: string, settings: Settings): SavedResource => ({kind, id, settings})
 const oldInterface = (name: string, settings: Settings) => resource('interface', `pve1/${name}`, settings)
 const OLD_LAN = oldInterface('vmbr0', {...MANAGEMENT, cidr: '192.0.2.2/24', gateway: '192.0.2.1'})
 
-async function translate(saved: Saved[], node = newNode(), present: Saved[] = []) {
+async function translate(saved: SavedResource[], node = newNode(), present: SavedResource[] = []) {
   const target = {nodes: [node], present, login: 'ops@pve!cli'}
   const nodes = mapNodes(['pve1'], target.nodes, new Map())
   const storages = await planStorages(saved, target, nodes, new Map(), async (_node, path) => path !== '/mnt/usb')
@@ -144,7 +144,7 @@ describe('the devices of a recovered guest', () => {
     ['affinity', '2-7', true],
   ] as const) {
     it(`${isDropped ? 'leaves out' : 'keeps'} the line ${key}: ${value}`, async () => {
-      const lack = await lackOf('qemu', key, value, host)
+      const lack = await missingResourceOf('qemu', key, value, host)
       expect(lack !== undefined && lack.isKept !== true).to.equal(isDropped)
     })
   }

@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../../catalog/metadata.js'
 import type {FileTree} from '../../../catalog/payload.js'
-import {exactly, patternsBelow} from '../../../programs/tar.js'
+import {literalPattern, patternsBelow} from '../../../programs/tar.js'
 import {parseJson} from '../messages.js'
 import type {Repository} from '../repository.js'
 import type {Outcome} from '../restic.js'
@@ -18,12 +18,12 @@ const unreadSchema = z.object({message_type: z.literal('error'), item: z.string(
 /** Returns the arguments of `restic backup` that select a tree. restic must run in its `stagingFolder`, if it has one. */
 export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: FileTree, {folder}: Repository): string[] {
   const skipped = folder === undefined ? excludedPaths : [folder.path, ...excludedPaths]
-  const patterns = [...skipped.map((file) => exactly(file)), ...patternsBelow(paths, exclude)]
+  const patterns = [...skipped.map((file) => literalPattern(file)), ...patternsBelow(paths, exclude)]
   const options = patterns.map((pattern) => `--exclude=${pattern}`)
   if (stagingFolder === undefined) return [...options, '--', ...paths]
 
   // restic stores a relative path at the top of the snapshot, but matches patterns against its absolute path. The last match wins.
-  const exception = `--exclude=!${exactly(realPathOf(stagingFolder) + METADATA_FOLDER)}`
+  const exception = `--exclude=!${literalPattern(realPathOf(stagingFolder) + METADATA_FOLDER)}`
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }
 

@@ -5,7 +5,7 @@ import type {Async, Stream} from '../../../catalog/payload.js'
 import type {Receipt} from '../../../catalog/records.js'
 import type {SigningKey} from '../../signing.js'
 import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../snapshots.js'
-import {writeStream, type Writing} from '../write.js'
+import {writeStream, type WriteContext} from '../write.js'
 
 /**
  * Stores a stream as a complete, signed snapshot in one step, because changing the tags later would delete the
@@ -14,7 +14,7 @@ import {writeStream, type Writing} from '../write.js'
  * @param receipt without `sizeBytes`, the stream is read twice
  */
 export function writeFinal(
-  writing: Writing,
+  writing: WriteContext,
   stream: Stream | undefined,
   receipt: Omit<Receipt, 'id' | 'sizeBytes'> & {readonly sizeBytes: number | undefined},
   key: SigningKey | undefined,

@@ -20,7 +20,7 @@ const MAX_METADATA_BYTES = 2 ** 28
 type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
 
 /** The files that restic should find in the mirror, for checking its summary afterwards. */
-export interface Expected {
+export interface ExpectedFiles {
   /** Number of regular files, including the index. */
   readonly files: number
   /**
@@ -135,7 +135,7 @@ export class Mirror {
   }
 
   /** Brings the files and the index up to date. A changed file that was not fetched yet keeps its old version. */
-  update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<Expected> {
+  update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
     // tar also pads a file with zeros after a read error, and the fingerprint does not show that. Make the next backup
     // read the file again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
@@ -145,7 +145,7 @@ export class Mirror {
       const filled: string[] = []
       let files = 1
       this.#hollow = () => {
-        for (const line of filled) tree.hollow(JSON.parse(line) as IndexEntry)
+        for (const line of filled) tree.replaceWithPlaceholder(JSON.parse(line) as IndexEntry)
       }
 
       await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {

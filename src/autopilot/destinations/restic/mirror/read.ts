@@ -3,7 +3,7 @@ import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
 import {ResultAsync, safeTry} from 'neverthrow'
-import {collector, type FileQuery} from '../../../catalog/destination.js'
+import {fileCollector, type FileQuery} from '../../../catalog/destination.js'
 import {sinkFailure, type Async, type Sink, type Stream} from '../../../catalog/payload.js'
 import type {FileEntry} from '../../../catalog/records.js'
 import {isWithin} from '../../../programs/paths.js'
@@ -39,7 +39,7 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
 
 /** Lists the files of a snapshot, with their checksums, from its index. Fails like `SnapshotReader.dump`. */
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<readonly FileEntry[]> {
-  const {add, files} = collector(query)
+  const {add, files} = fileCollector(query)
   const sink: Sink = async (index) => {
     for await (const file of listIndex(index)) add(file)
   }

@@ -76,7 +76,7 @@ export class MirrorTree {
   }
 
   /** Replaces the contents of an added file with a sparse placeholder. */
-  hollow(entry: IndexEntry): void {
+  replaceWithPlaceholder(entry: IndexEntry): void {
     const file = this.#locate(entry.path)
     fs.chmodSync(file, 0o600)
     this.#createPlaceholder(file, entry, 'w')

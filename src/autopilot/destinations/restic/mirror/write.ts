@@ -10,10 +10,10 @@ import type {Chunks} from '../../../programs/streams.js'
 import {tryFiles} from '../../../sources/unpack.js'
 import {INCOMPLETE} from '../direct/selection.js'
 import {CHECKPOINT, contentsOf, INDEXED, isCheckpointOf, type SnapshotRecord} from '../snapshots.js'
-import {backUp, loadSnapshot, WALKING, writeStream, type Draft, type Writing} from '../write.js'
+import {backUp, loadSnapshot, TREE_WALK_OPTIONS, writeStream, type Draft, type WriteContext} from '../write.js'
 import {sortedListing, unpack, type PackedFile} from './changes.js'
 import {INDEX_FILE, listIndex} from './index-file.js'
-import {Mirror, type Expected} from './mirror.js'
+import {Mirror, type ExpectedFiles} from './mirror.js'
 
 /**
  * Limits for one batch of fetched files. Each batch ends with a snapshot, so they also limit the work that an
@@ -29,7 +29,7 @@ const MANY_FILES = 1000
 const CONTENT_MISMATCH = failure('check-failed', 'the contents that restic read differ from the fetched files')
 
 interface Transfer {
-  readonly writing: Writing
+  readonly writing: WriteContext
   readonly source: FileSet
   readonly mirror: Mirror
 }
@@ -47,7 +47,7 @@ interface Stored {
  * @param parentId a snapshot with a valid signature
  */
 export function writeMirror(
-  writing: Writing,
+  writing: WriteContext,
   {fileSet, stream}: {readonly fileSet: FileSet; readonly stream: Stream},
   mirrors: string,
   parentId: string | undefined,
@@ -179,7 +179,7 @@ function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirr
 
 interface Batch {
   readonly parent: SnapshotRecord | undefined
-  readonly expected: Expected
+  readonly expected: ExpectedFiles
   readonly isLast: boolean
 }
 
@@ -189,7 +189,7 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
     const comparison =
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
-    const outcome = yield* backUp(writing, args, {...WALKING, cwd: mirror.root})
+    const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
     // If the parent snapshot has lost the data of a file, restic reads the file again and reports an incomplete backup.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)

@@ -7,7 +7,7 @@ import {startMeter} from '../../../programs/progress.js'
 import {packBytes} from '../login.js'
 import type {DamagedPack} from '../memory.js'
 import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE} from '../messages.js'
-import {canSalvage, incompleteSnapshots, runCheck, salvage, type Checked} from '../repair.js'
+import {canSalvage, incompleteSnapshots, runCheck, salvage, type CheckedRepository} from '../repair.js'
 import type {Selection} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
@@ -34,7 +34,7 @@ interface CheckReport {
 }
 
 /** Returns the IDs of all packs in a repository. Fails like `Restic.run`. */
-export function listPacks({repository}: Checked): Async<string[]> {
+export function listPacks({repository}: CheckedRepository): Async<string[]> {
   return repository.restic.run(['list', '--no-lock', 'packs']).map((text) => text.match(/^[\da-f]{64}$/gm) ?? [])
 }
 
@@ -42,7 +42,7 @@ export function listPacks({repository}: Checked): Async<string[]> {
  * Checks a remote repository, and repairs it if the server allows that. Damage is recorded, not returned. Fails like
  * `runCheck`.
  */
-export function checkRemote(checked: Checked, wanted: Selection): Async<void> {
+export function checkRemote(checked: CheckedRepository, wanted: Selection): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
     let selection = memory.damagedPacks === undefined ? 'all' : wanted
@@ -72,7 +72,7 @@ export function checkRemote(checked: Checked, wanted: Selection): Async<void> {
  * Downloads the packs that were never read back, including those of interrupted uploads and of a prune. Fails like
  * `checkRemote`.
  */
-export function readNewPacks(checked: Checked, occasion: 'pruned' | 'written'): Async<void> {
+export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'written'): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
     const packs = yield* listPacks(checked)
@@ -106,7 +106,7 @@ export function readNewPacks(checked: Checked, occasion: 'pruned' | 'written'): 
  * Checks the structure after a write, and returns true if every snapshot is complete. Only a check notices a pack that
  * the server has accepted but not kept, because no listing shows it. Fails like `runCheck`.
  */
-export function checkWritten(checked: Checked): Async<boolean> {
+export function checkWritten(checked: CheckedRepository): Async<boolean> {
   // Check without a lock, which would wait for the uploads of other machines. Their prunes can then cause false errors,
   // so confirm any errors.
   return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
@@ -116,7 +116,7 @@ export function checkWritten(checked: Checked): Async<boolean> {
 }
 
 /** Runs `restic check`, confirms the packs that it complains about, and records them. */
-function checkAndConfirmDamage(checked: Checked, selection: Selection): Async<CheckReport> {
+function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection): Async<CheckReport> {
   return safeTry(async function* () {
     const {cache, memory} = checked
     cache.evict(memory.damage === 'no' ? selection : 'all')
@@ -154,7 +154,7 @@ function checkAndConfirmDamage(checked: Checked, selection: Selection): Async<Ch
  * Returns the recorded packs that are still damaged, since someone may have restored them. Stops at the first damaged
  * one, so that this costs one download a day.
  */
-function stillDamaged(checked: Checked, packs: readonly DamagedPack[]): Async<readonly DamagedPack[]> {
+function stillDamaged(checked: CheckedRepository, packs: readonly DamagedPack[]): Async<readonly DamagedPack[]> {
   return safeTry(async function* () {
     for (const [index, {id, isForged}] of packs.entries()) {
       if (isForged || (yield* findDamaged(checked, [id])).length > 0) return ok(packs.slice(index))
@@ -168,7 +168,7 @@ function stillDamaged(checked: Checked, packs: readonly DamagedPack[]): Async<re
  * Repairs a remote repository. Returns false if that is not possible, for example with a read-only login; the damage
  * then stays recorded.
  */
-async function repair(checked: Checked, {damaged, errors}: CheckReport): Promise<boolean> {
+async function repair(checked: CheckedRepository, {damaged, errors}: CheckReport): Promise<boolean> {
   const {cache, destination, repository} = checked
   // Do not try to repair on an append-only server, where each attempt would only add files.
   if (!destination.prune) return false
@@ -194,7 +194,11 @@ async function repair(checked: Checked, {damaged, errors}: CheckReport): Promise
  * Reads new packs, remembers the intact ones even after a failure, and returns the damaged ones.
  * @param packs all packs of the repository
  */
-function readBackPacks(checked: Checked, packs: readonly string[], added: readonly string[]): Async<string[]> {
+function readBackPacks(
+  checked: CheckedRepository,
+  packs: readonly string[],
+  added: readonly string[],
+): Async<string[]> {
   const unread = new Set(added)
   const remember = (): void => checked.memory.setReadPacks(packs.filter((id) => !unread.has(id)))
   return findDamaged(checked, added, (id) => unread.delete(id))
@@ -205,7 +209,11 @@ function readBackPacks(checked: Checked, packs: readonly string[], added: readon
 /**
  * Downloads packs, and returns those whose checksum does not match their name. restic reads only one pack per process.
  */
-function findDamaged({repository}: Checked, ids: readonly string[], onIntact?: (id: string) => void): Async<string[]> {
+function findDamaged(
+  {repository}: CheckedRepository,
+  ids: readonly string[],
+  onIntact?: (id: string) => void,
+): Async<string[]> {
   const bytesPerPack = packBytes(repository.restic.login)
   const meter = startMeter({action: 'verifying', totalBytes: ids.length * bytesPerPack, isEstimate: true})
   let readPacks = 0

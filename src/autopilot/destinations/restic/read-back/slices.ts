@@ -42,7 +42,7 @@ export function isSelected(selection: Selection, id: string): boolean {
  * @param share of the repository, per day
  * @param today in days since 1970
  */
-export function credited(rotation: Rotation | undefined, share: number, today: number): Rotation {
+export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
   // Keep verifying even if the clock was set back.

@@ -38,7 +38,7 @@ export function arrivedBy(
  * Returns the signs of forgery among the backups that a recovery would accept. Only a restic repository can show any.
  * Fails like `findRepository` and `Restic.run`.
  */
-export function signsAt(autopilot: Autopilot, destination: DestinationSettings): Async<string[]> {
+export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSettings): Async<string[]> {
   return safeTry(async function* () {
     const address = repositoryAddress(destination.backup)
     if (address === undefined) return ok([])

@@ -6,7 +6,7 @@ import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Async} from '../../../catalog/payload.js'
 import type {Programs} from '../../../programs/program.js'
-import {holder, isAlive} from '../../../state/holder.js'
+import {processIdentity, isAlive} from '../../../state/holder.js'
 import {LOCKED} from '../messages.js'
 import {readSnapshots, repackLimit} from '../repository.js'
 import {Restic} from '../restic.js'
@@ -115,7 +115,7 @@ function prune(
     })
   return safeTry(async function* () {
     // Create the undo folder before checking for others, so that two prunes that start together see each other.
-    const undo = yield* change(() => createUndoFolder(folder, holder(pid)))
+    const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
     yield* change(() => removeUndoFolder(undo))

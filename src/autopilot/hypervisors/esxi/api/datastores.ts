@@ -87,7 +87,7 @@ export function listDatastores(esxi: Esxi): Async<readonly Datastore[]> {
  * Returns the files and folders at the top of all accessible datastores whose names match a pattern with `*`. Fails
  * like `Esxi.task`.
  */
-export function findAtTop(esxi: Esxi, pattern: string): Async<readonly DatastorePath[]> {
+export function findInDatastoreRoots(esxi: Esxi, pattern: string): Async<readonly DatastorePath[]> {
   return safeTry(async function* () {
     const found: DatastorePath[] = []
     for (const {browser, isAccessible, name} of yield* listDatastores(esxi)) {

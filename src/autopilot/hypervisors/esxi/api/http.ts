@@ -2,9 +2,9 @@ import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 import {ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
-import {afterWaiting} from '../../../../domain/time/time-limit.js'
+import {startTimeout} from '../../../../domain/time/time-limit.js'
 import type {Async} from '../../../catalog/payload.js'
-import {connected, Distrust, type Trust} from '../../../channels/trust.js'
+import {connectVerified, UntrustedCertificate, type Trust} from '../../../channels/trust.js'
 import type {Chunks} from '../../../programs/streams.js'
 import {esxiUrl, type EsxiHost} from '../../../settings/esxi.js'
 import {ThrownFailure} from './thrown.js'
@@ -93,8 +93,8 @@ function connect(server: Server, trust: Trust, signal: AbortSignal | undefined):
   const open = async (): Promise<TLSSocket> => {
     signal?.throwIfAborted()
     signal?.addEventListener('abort', interrupt)
-    const cancel = afterWaiting(CONNECT_MS, timeOut)
-    const socket = await connected(esxiUrl(address)!, trust, closing.signal).finally(cancel)
+    const cancel = startTimeout(CONNECT_MS, timeOut)
+    const socket = await connectVerified(esxiUrl(address)!, trust, closing.signal).finally(cancel)
     socket.setTimeout(IDLE_MS, timeOut)
     socket.once('close', () => signal?.removeEventListener('abort', interrupt))
     return socket as TLSSocket
@@ -102,7 +102,8 @@ function connect(server: Server, trust: Trust, signal: AbortSignal | undefined):
   return ResultAsync.fromPromise(open(), (error) => {
     signal?.removeEventListener('abort', interrupt)
     if (signal?.aborted === true) return failure('interrupted', 'interrupted')
-    if (!(error instanceof Distrust)) return failure('unreachable', `cannot reach ${address}: ${reasonOf(error)}`)
+    if (!(error instanceof UntrustedCertificate))
+      return failure('unreachable', `cannot reach ${address}: ${reasonOf(error)}`)
     const kind = fingerprint === undefined ? 'certificate-untrusted' : 'certificate-changed'
     return failure(kind, `cannot connect to ${address}: ${error.message}`, {
       hint: 'Compare the fingerprint with the one on the console of the host, and then change esxi_hosts',

@@ -139,6 +139,6 @@ export function isFault({details}: Failure, fault: string): boolean {
 }
 
 /** True if the license of the host has refused a change. */
-export function isRestricted(failed: Failure): boolean {
+export function isLicenseRestriction(failed: Failure): boolean {
   return isFault(failed, 'RestrictedVersion')
 }

@@ -1,6 +1,6 @@
 import {err, ok, okAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
-import {fail, failure, leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
 import {until} from '../../../../domain/time/until.js'
 import type {Async, Payload} from '../../../catalog/payload.js'
 import type {Captured} from '../../../catalog/source.js'
@@ -10,7 +10,7 @@ import type {Component} from '../../../settings/component.js'
 import type {Esxi} from '../api/client.js'
 import {listDatastores} from '../api/datastores.js'
 import {readHardware, type Hardware, type VirtualDisk} from '../api/devices.js'
-import {FREE_LICENSE, isRestricted} from '../api/soap.js'
+import {FREE_LICENSE, isLicenseRestriction} from '../api/soap.js'
 import {findVm, powerOn, refresh, shutDown, type Vm} from '../api/vms.js'
 import type {Context} from '../context.js'
 import type {SavedDisk} from '../format/archive.js'
@@ -47,11 +47,11 @@ export function capture<T>(context: Context, run: string, use: Use<T>): Async<Ca
     const wasHealthy = settings.backupMode === 'quiesce' && vm.isRunning && (await findProblem(context)) === undefined
     // Stop the backup if earlier backup snapshots cannot be removed, because every new one would lengthen the chain.
     const captured = await removeOwnSnapshots(context, esxi, vm)
-      .orElse((failed) => (isRestricted(failed) ? ok([]) : err(failed)))
+      .orElse((failed) => (isLicenseRestriction(failed) ? ok([]) : err(failed)))
       .andThen(() => freezeAndRead(context, vm, run, use))
 
     const cleaner = esxi.uninterrupted()
-    const started = await startAgain(context, cleaner, vm, captured.isErr() && leavesOpen(captured.error))
+    const started = await startAgain(context, cleaner, vm, captured.isErr() && isOutcomeUnknown(captured.error))
     const removed = await inPhase('removing the snapshot', () => removeOwnSnapshots(context, cleaner, vm))
     const frozen = wasHealthy && !esxi.signal?.aborted ? await checkThawed(context) : undefined
     const cleanupFailure = started.isErr() ? started.error : frozen
@@ -79,7 +79,7 @@ function freezeAndRead<T>(context: Context, found: Vm, run: string, use: Use<T>)
     const {nvram, vmx} = yield* readConfiguration(esxi, vm, datastores)
     // A VM that is off gets a snapshot too. Without one, it could not be started until the download has ended.
     const snapshot = yield* inPhase('taking a snapshot', () => takeSnapshot(context, vm, run)).orElse((failed) =>
-      isRestricted(failed) && !vm.isRunning ? ok(undefined) : err(explainSnapshot(failed, vm, hardware)),
+      isLicenseRestriction(failed) && !vm.isRunning ? ok(undefined) : err(explainSnapshot(failed, vm, hardware)),
     )
     const frozen = snapshot === undefined ? hardware : yield* readHardware(esxi, snapshot.ref)
     const readChains = () => readDisks(esxi, vmx, frozen.disks, datastores)
@@ -120,7 +120,7 @@ function checkStayedOff(
 }
 
 function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthrough}: Hardware): Failure {
-  if (isRestricted(failed))
+  if (isLicenseRestriction(failed))
     return failure('not-supported', `cannot back up ${name} while it is running: ${FREE_LICENSE}`, {
       hint: 'Shut the VM down, and run the backup again. Monitoring works either way',
     })

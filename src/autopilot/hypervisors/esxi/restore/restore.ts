@@ -1,14 +1,14 @@
 import {randomUUID} from 'node:crypto'
 import {ok, safeTry} from 'neverthrow'
-import {failure, leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {failure, isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
 import type {Async} from '../../../catalog/payload.js'
-import type {RestoreContext, Restored, RestoreFailure, RestoreRequest} from '../../../catalog/restorer.js'
+import type {RestoreContext, RestoreResult, RestoreFailure, RestoreRequest} from '../../../catalog/restorer.js'
 import {shortBackupId} from '../../../catalog/selection.js'
 import {toBytes, toText} from '../../../programs/tar-format.js'
 import {newRunId} from '../../../settings/run.js'
 import {folderOf, formatPath, hostPath, parsePath, resolvePath, type Datastore} from '../api/datastores.js'
 import {readHardware, type VirtualDisk} from '../api/devices.js'
-import {isRestricted} from '../api/soap.js'
+import {isLicenseRestriction} from '../api/soap.js'
 import {listVms, powerOn, refresh, vmAt, type Vm} from '../api/vms.js'
 import {readVmx} from '../backup/read-vm.js'
 import type {Context} from '../context.js'
@@ -25,7 +25,7 @@ const FREE_LICENSE_HINT = 'Restore with --to DIR, then upload and register the f
  * upload, and the path of the `.vmx` file after it. The original VM is not touched until the upload is complete. Fails
  * with a `RestoreFailure`.
  */
-export function restore(context: Context, request: RestoreRequest, attempt: RestoreContext): Async<Restored> {
+export function restore(context: Context, request: RestoreRequest, attempt: RestoreContext): Async<RestoreResult> {
   const {service, settings} = context
   const {backup, target} = request
   const result = {service: service.name, backup: backup.id}
@@ -45,7 +45,7 @@ export function restore(context: Context, request: RestoreRequest, attempt: Rest
       summary: [`${done} as ${vm.name} in ${formatPath(folderOf(vm.vmx))}`, ...notes].join('\n'),
       warnings,
     }))
-    .mapErr((failed) => (isRestricted(failed) ? {...failed, hint: FREE_LICENSE_HINT} : failed))
+    .mapErr((failed) => (isLicenseRestriction(failed) ? {...failed, hint: FREE_LICENSE_HINT} : failed))
 }
 
 interface Outcome {
@@ -102,7 +102,7 @@ function restoreToHost(context: Context, request: RestoreRequest, attempt: Resto
     if (original !== undefined) onProgress({before: {wasRunning: swap.wasRunning, tasks: []}})
     const wasUnregistered = original === undefined && before !== undefined
     const vm = yield* swapVms(esxi, swap, vmx, goal.name).mapErr((failed) =>
-      wasUnregistered && !leavesOpen(failed) ? withoutOriginal(failed) : failed,
+      wasUnregistered && !isOutcomeUnknown(failed) ? withoutOriginal(failed) : failed,
     )
     if (swap.wasRunning) yield* powerOn(esxi, vm).mapErr(asComplete)
     const isReplacement = original !== undefined || wasUnregistered
@@ -149,7 +149,7 @@ function asComplete(failed: Failure): RestoreFailure {
   return {
     ...failed,
     message: `the VM was restored, but is not running: ${failed.message}`,
-    isPartial: leavesOpen(failed),
+    isPartial: isOutcomeUnknown(failed),
   }
 }
 

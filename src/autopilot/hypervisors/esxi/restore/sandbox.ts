@@ -5,7 +5,7 @@ import type {Async} from '../../../catalog/payload.js'
 import type {Sandbox, TestGuest} from '../../../catalog/restorer.js'
 import {notTestable} from '../../../catalog/test-outcome.js'
 import {Esxi} from '../api/client.js'
-import {findAtTop, formatPath} from '../api/datastores.js'
+import {findInDatastoreRoots, formatPath} from '../api/datastores.js'
 import {readHardware} from '../api/devices.js'
 import {listVms, powerOff, powerOn, refresh, register, unregister, type Vm} from '../api/vms.js'
 import {inSession, type Context} from '../context.js'
@@ -33,7 +33,7 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
   const {esxi, service} = context
   return {
     list: (isSelected) =>
-      inSession(context, () => findAtTop(esxi, `${PREFIX}*`)).map((found) => {
+      inSession(context, () => findInDatastoreRoots(esxi, `${PREFIX}*`)).map((found) => {
         const folders = [...new Set(found.map(({path}) => path))]
         const selected = folders.filter((folder) => {
           const run = testRunOf(folder)

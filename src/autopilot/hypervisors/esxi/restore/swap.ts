@@ -1,5 +1,5 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
 import type {Async} from '../../../catalog/payload.js'
 import type {RestoreFailure} from '../../../catalog/restorer.js'
 import type {Esxi} from '../api/client.js'
@@ -34,7 +34,7 @@ export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string
     return register(steady, vmx, name)
   })
   return swapped.orElse((failed) =>
-    leavesOpen(failed) ? err({...failed, isPartial: true}) : abandon(esxi.uninterrupted(), swap, failed),
+    isOutcomeUnknown(failed) ? err({...failed, isPartial: true}) : abandon(esxi.uninterrupted(), swap, failed),
   )
 }
 

@@ -1,6 +1,6 @@
 import {Readable} from 'node:stream'
 import {err, ok, safeTry, type Result} from 'neverthrow'
-import {fail, leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {fail, isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {withCleanup, type Async} from '../../../catalog/payload.js'
 import type {BackupData} from '../../../catalog/restorer.js'
@@ -12,7 +12,7 @@ import {
   childOf,
   copyAsThinDisk,
   deleteFolder,
-  findAtTop,
+  findInDatastoreRoots,
   hostPath,
   listDatastores,
   makeFolder,
@@ -29,7 +29,7 @@ import {withZeros} from '../format/windows.js'
 /** The subfolder that holds the uploaded disk chains until they have been converted to thin disks. */
 const CHAINS = 'upload'
 
-export interface UploadOrder {
+export interface UploadRequest {
   readonly data: BackupData
   /** Name of the new folder, which is created at the top of each datastore that receives a file. */
   readonly folder: string
@@ -51,7 +51,7 @@ interface Placement {
 }
 
 /** Writes a backup into a new folder as a VM with thin disks, without registering it. Deletes the folder if that fails. */
-export function uploadVm(context: Context, order: UploadOrder): Async<Uploaded> {
+export function uploadVm(context: Context, order: UploadRequest): Async<Uploaded> {
   const {esxi} = context
   const uploaded = safeTry(async function* () {
     const datastores = yield* listDatastores(esxi)
@@ -81,7 +81,7 @@ export function uploadVm(context: Context, order: UploadOrder): Async<Uploaded> 
 
 /** Marks a failed upload as resumable after an outage, because only the next attempt knows which folder to delete. */
 function withLeftover(failed: Failure, folder: string): Failure {
-  if (!leavesOpen(failed))
+  if (!isOutcomeUnknown(failed))
     return {...failed, message: `${failed.message}. The folder ${folder} may still be on the host`}
   const hint = `Run the same command again, which also deletes the incomplete folder ${folder}`
   return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
@@ -90,7 +90,8 @@ function withLeftover(failed: Failure, folder: string): Failure {
 /** Deletes the folder of an upload from all datastores. Fails like `Esxi.task`. */
 export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
   return safeTry(async function* () {
-    for (const found of yield* findAtTop(esxi, folder)) if (found.path === folder) yield* deleteFolder(esxi, found)
+    for (const found of yield* findInDatastoreRoots(esxi, folder))
+      if (found.path === folder) yield* deleteFolder(esxi, found)
     return ok()
   })
 }
@@ -101,7 +102,7 @@ export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
  */
 function uploadChains(
   context: Context,
-  {data, folder}: UploadOrder,
+  {data, folder}: UploadRequest,
   datastores: readonly Datastore[],
 ): Async<{readonly saved: SavedVm; readonly placement: Placement}> {
   const {esxi} = context

@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../../cli/base-command.js'
-import {carryOut} from '../../../../cli/change.js'
+import {runChange} from '../../../../cli/change.js'
 import {dryRunFlag} from '../../../../cli/flags.js'
 import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
@@ -46,7 +46,7 @@ export default class HaRuleCreate extends BaseCommand {
     const rules = await this.use(HaRuleService)
     const request = {name, kind, guests, nodes: nodes.split(',').filter(Boolean), strict} as const
     const text = `HA rule ${name} for ${guests.join(', ')}`
-    return carryOut(this, await this.unwrap(rules.planCreate(request)), flags, {
+    return runChange(this, await this.unwrap(rules.planCreate(request)), flags, {
       planned: () => `would create ${text}`,
       done: () => `${text} created`,
     })

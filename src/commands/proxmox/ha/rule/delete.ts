@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../../cli/base-command.js'
-import {carryOut} from '../../../../cli/change.js'
+import {runChange} from '../../../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../../../cli/flags.js'
 import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
@@ -14,7 +14,7 @@ export default class HaRuleDelete extends BaseCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(HaRuleDelete)
     const plan = await this.unwrap((await this.use(HaRuleService)).planDelete(args.name))
-    return carryOut(this, plan, flags, {
+    return runChange(this, plan, flags, {
       planned: () => `would delete HA rule ${args.name}`,
       done: () => `HA rule ${args.name} deleted`,
     })

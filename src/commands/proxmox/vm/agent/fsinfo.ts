@@ -1,9 +1,9 @@
 import {listFlags} from '../../../../cli/flags.js'
 import {asBytes} from '../../../../cli/output/human.js'
-import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
-import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
+import {VmAgentQueryCommand} from '../../../../cli/shell/agent-command.js'
+import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
 
-export default class VmAgentFsinfo extends VmAgentQuestionCommand<'get-fsinfo'> {
+export default class VmAgentFsinfo extends VmAgentQueryCommand<'get-fsinfo'> {
   static override summary = "List a VM's mounted file systems and their usage."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
@@ -13,7 +13,7 @@ export default class VmAgentFsinfo extends VmAgentQuestionCommand<'get-fsinfo'> 
 
   protected readonly question = 'get-fsinfo'
 
-  protected show(rows: AgentAnswers['get-fsinfo']): object {
+  protected show(rows: AgentReplies['get-fsinfo']): object {
     return this.present([...rows], {
       columns: [
         {key: 'mountpoint'},

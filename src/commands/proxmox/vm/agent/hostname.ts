@@ -1,14 +1,14 @@
-import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
-import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
+import {VmAgentQueryCommand} from '../../../../cli/shell/agent-command.js'
+import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
-export default class VmAgentHostname extends VmAgentQuestionCommand<'get-host-name'> {
+export default class VmAgentHostname extends VmAgentQueryCommand<'get-host-name'> {
   static override summary = "Print a VM's hostname."
   static override examples = ['<%= config.bin %> <%= command.id %> web']
 
   protected readonly question = 'get-host-name'
 
-  protected show({hostname}: AgentAnswers['get-host-name'], vm: Guest): object {
+  protected show({hostname}: AgentReplies['get-host-name'], vm: Guest): object {
     return this.present({...this.about(vm), hostname}, {text: hostname})
   }
 }

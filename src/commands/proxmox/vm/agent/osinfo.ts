@@ -1,8 +1,8 @@
-import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
-import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
+import {VmAgentQueryCommand} from '../../../../cli/shell/agent-command.js'
+import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
-export default class VmAgentOsinfo extends VmAgentQuestionCommand<'get-osinfo'> {
+export default class VmAgentOsinfo extends VmAgentQueryCommand<'get-osinfo'> {
   static override summary = "Show a VM's operating system."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
@@ -11,7 +11,7 @@ export default class VmAgentOsinfo extends VmAgentQuestionCommand<'get-osinfo'> 
 
   protected readonly question = 'get-osinfo'
 
-  protected show(os: AgentAnswers['get-osinfo'], vm: Guest): object {
+  protected show(os: AgentReplies['get-osinfo'], vm: Guest): object {
     return this.present({...this.about(vm), os})
   }
 }

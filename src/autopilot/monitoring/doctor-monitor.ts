@@ -29,7 +29,7 @@ const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'snapshots']
 const COSTLY_STEPS = 4
 
 /** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new finding. */
-export class Examination {
+export class DoctorMonitor {
   private smartAt = Number.NEGATIVE_INFINITY
   private fullAt = Number.NEGATIVE_INFINITY
 

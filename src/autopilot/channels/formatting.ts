@@ -15,11 +15,11 @@ export function codeBlock(
 ): string {
   const link = url === undefined ? '' : `\n${url}`
   const literal = `${title}\n${text}`.replaceAll('`', "'")
-  return `${FENCE}\n${escape(cut(literal, maxLength - link.length - 2 * (FENCE.length + 1)))}\n${FENCE}${link}`
+  return `${FENCE}\n${escape(truncateText(literal, maxLength - link.length - 2 * (FENCE.length + 1)))}\n${FENCE}${link}`
 }
 
 /** Truncates a text without splitting a surrogate pair. Servers reject a message that ends in half an emoji. */
-export function cut(text: string, maxLength: number): string {
+export function truncateText(text: string, maxLength: number): string {
   return text.slice(0, maxLength).replace(/\p{Surrogate}$/u, '')
 }
 

@@ -7,7 +7,7 @@ import {shortBackupId} from '../catalog/selection.js'
 import type {BackupPreview, ServiceResult} from '../jobs/backup.js'
 import type {CopyResult} from '../jobs/replicate.js'
 import {upgradedText, type UpgradedNode} from '../nodes/runs.js'
-import type {Restored, TestGuest} from '../catalog/restorer.js'
+import type {RestoreResult, TestGuest} from '../catalog/restorer.js'
 import {keptImages} from '../programs/docker/compose-project.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../restore-tests/runs.js'
 import type {PowerResult} from '../runs/power.js'
@@ -18,9 +18,9 @@ import type {AvailableUpdate, RollbackPoint} from '../settings/update.js'
 import {isInstallable, updatesText} from '../updates/found.js'
 import {leftOutText} from '../settings/component.js'
 import {findingLines} from './findings.js'
-import type {RunWords} from './command.js'
+import type {RunTexts} from './command.js'
 
-export const BACKUPS: RunWords<ServiceResult> = {
+export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
   done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
@@ -35,7 +35,7 @@ export const BACKUPS: RunWords<ServiceResult> = {
   nothing: 'nothing to back up',
 }
 
-export const COPIES: RunWords<CopyResult> = {
+export const COPIES: RunTexts<CopyResult> = {
   title: 'copy backups',
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
@@ -45,7 +45,7 @@ export const COPIES: RunWords<CopyResult> = {
   nothing: 'nothing to copy: these services have no second destination. To add one: homelab autopilot add copy',
 }
 
-export const UPDATES: RunWords<UpdateResult> = {
+export const UPDATES: RunTexts<UpdateResult> = {
   title: 'update services',
   done({backup, service, updates, waiting = [], warnings = [], wayBack}) {
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
@@ -57,7 +57,7 @@ export const UPDATES: RunWords<UpdateResult> = {
   nothing: 'nothing to update',
 }
 
-export const ROLLBACKS: RunWords<Rollback> = {
+export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
   done: ({restored, service, time, wayBack}) =>
     `${service}: rolled back to its ${hasOnlyImages(service, wayBack) ? 'images' : 'state'} of ${asTime(time)}${restored ? `\n${restored.summary}` : ''}`,
@@ -66,24 +66,24 @@ export const ROLLBACKS: RunWords<Rollback> = {
 
 const changed = ({service, status}: PowerResult): string => `${service}: ${status}`
 
-export const STARTS: RunWords<PowerResult> = {title: 'start services', done: changed, nothing: 'nothing to start'}
+export const STARTS: RunTexts<PowerResult> = {title: 'start services', done: changed, nothing: 'nothing to start'}
 
-export const STOPS: RunWords<PowerResult> = {title: 'stop services', done: changed, nothing: 'nothing to stop'}
+export const STOPS: RunTexts<PowerResult> = {title: 'stop services', done: changed, nothing: 'nothing to stop'}
 
-export const RESTORES: RunWords<Restored> = {
+export const RESTORES: RunTexts<RestoreResult> = {
   title: 'restore services',
   done: ({summary}) => summary,
   nothing: 'nothing to restore',
 }
 
-export const RESTORE_TESTS: RunWords<RestoreTestResult> = {
+export const RESTORE_TESTS: RunTexts<RestoreTestResult> = {
   title: 'test restores',
   done: ({backup, checks, place, service, ...result}) =>
     `${service}: ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`} ${testOutcome(result)} (${checks.join(', ')})`,
   nothing: 'nothing to test',
 }
 
-export const UPGRADES: RunWords<UpgradedNode> = {
+export const UPGRADES: RunTexts<UpgradedNode> = {
   title: 'upgrade nodes',
   done: (upgraded) => `${upgraded.node}: ${upgradedText(upgraded)}`,
   nothing: 'nothing to upgrade',

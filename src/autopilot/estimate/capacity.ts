@@ -3,13 +3,13 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {Methods} from './recommendation.js'
 
 /** The Proxmox storage and node that receive a guest's backups. */
-export interface BackupPlace {
+export interface GuestBackupStorage {
   readonly storage: string
   readonly node: string
 }
 
 /** Needed and available space on a Proxmox storage once retention keeps the maximum number of guest backups. */
-export interface StorageRoom {
+export interface StorageCapacity {
   readonly storage: string
   /** The node that the storage belongs to. Absent for shared storages. */
   readonly node?: string
@@ -21,13 +21,13 @@ export interface StorageRoom {
 }
 
 interface Placed extends Methods {
-  readonly place?: BackupPlace
+  readonly place?: GuestBackupStorage
   readonly backups: {readonly now: number}
 }
 
 /** Compares the space that guest backups will need with the space available on each storage. */
-export function roomOn(storages: readonly NodeStorage[], estimates: readonly Placed[]): StorageRoom[] {
-  const capacities = new Map<string, StorageRoom>()
+export function storageCapacities(storages: readonly NodeStorage[], estimates: readonly Placed[]): StorageCapacity[] {
+  const capacities = new Map<string, StorageCapacity>()
   for (const {backups, pbs, place, vzdump} of estimates) {
     const found = storages.find(({node, storage}) => storage === place?.storage && node === place.node)
     const use = found?.type === 'pbs' ? pbs : vzdump
@@ -46,12 +46,12 @@ export function roomOn(storages: readonly NodeStorage[], estimates: readonly Pla
 }
 
 /** Returns a storage's display name: `nas` for a shared storage, or `local on pve1` for the storage of one node. */
-export function storageLabel({node, storage}: StorageRoom): string {
+export function storageLabel({node, storage}: StorageCapacity): string {
   return node === undefined ? storage : `${storage} on ${node}`
 }
 
 /** Formats the warning that a storage is too small for the backups. */
-export function lackText(capacity: StorageRoom): string {
+export function shortageText(capacity: StorageCapacity): string {
   const {availableBytes, missingBytes = 0, neededBytes} = capacity
   const where = storageLabel(capacity)
   return `The backups will not fit on storage ${where}: they will need about ${formatSize(neededBytes)}, but only ${formatSize(availableBytes)} is available (${formatSize(missingBytes)} short). Keep fewer backups, or use a larger storage.`

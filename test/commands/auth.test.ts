@@ -30,7 +30,7 @@ describe('logging in', () => {
       stdin: `${cluster.simulator.tokenSecret}\n`,
     })
 
-  it('tries the token, stores its secret apart, and shows it never again', async () => {
+  it('login tests the token, stores its secret separately, and never prints it', async () => {
     const outcome = await byToken()
     expect(outcome.stderr).to.equal('')
     expect(outcome.json()).to.deep.include({
@@ -63,7 +63,7 @@ describe('logging in', () => {
     }
   })
 
-  it('forgets the login and its secret, and says so when there is none', async () => {
+  it('logout removes the login and its secret, and reports if there is none', async () => {
     await byToken()
     expect((await run(['auth', 'logout', '--json'])).json()).to.deep.equal({
       context: 'lab',
@@ -81,7 +81,7 @@ describe('logging in', () => {
     expect(status.stderr).to.include(`homelab auth login ${cluster.simulator.url}`)
   })
 
-  it('sends nothing to a server whose certificate is another one: exit 3 with both fingerprints', async () => {
+  it('login sends nothing to a server with a different certificate, and exits with 3 and both fingerprints', async () => {
     const other = Array.from({length: 32}, () => 'AB').join(':')
     const {exitCode, stdout} = await run(
       login('--fingerprint', other, '--token-id', 'a@pve!bb', '--secret-stdin', '--json'),
@@ -95,7 +95,7 @@ describe('logging in', () => {
     expect(fs.existsSync(folder.file)).to.equal(false)
   })
 
-  it('shows the fingerprint and asks; without a terminal it names the flag', async () => {
+  it('login asks to confirm the fingerprint, and names the flag without a terminal', async () => {
     const {exitCode, stderr, stdout} = await run(login('--token-id', 'a@pve!bb', '--secret-env', 'X'))
     expect(exitCode).to.equal(2)
     expect(stdout).to.equal('')
@@ -115,7 +115,7 @@ describe('logging in', () => {
     expect(fs.existsSync(path.join(folder.path, 'secrets'))).to.equal(false)
   })
 
-  it('logs in by password, and asks for no token where nobody can answer', async () => {
+  it('a password login does not offer a token without a terminal', async () => {
     const outcome = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin', '--json'), {
       stdin: 'rootpw123\n',
     })
@@ -127,7 +127,7 @@ describe('logging in', () => {
     expect((await run(['auth', 'status', '--json'])).json()).to.deep.include({user: 'root@pam'})
   })
 
-  it('makes no token on the server when its secret could not be stored', async () => {
+  it('login creates no token on the server if its secret could not be stored', async () => {
     folder.write('secrets', 'a file where the folder should be')
     const outcome = await run(
       login('--fingerprint', pin(), '--user', 'root@pam', '--create-token', '--secret-stdin', '--json'),
@@ -137,7 +137,7 @@ describe('logging in', () => {
     expect(cluster.requests.filter(({path}) => path.includes('/token/'))).to.deep.equal([])
   })
 
-  it('says that the password is wrong, and nothing else', async () => {
+  it('a wrong password is reported without further details', async () => {
     const {exitCode, stderr} = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin'), {
       stdin: 'rootpw124\n',
     })
@@ -147,7 +147,7 @@ describe('logging in', () => {
     )
   })
 
-  it('stores where a secret comes from instead of the secret', async () => {
+  it('login stores a reference to the secret instead of the secret', async () => {
     const env = {LAB_SECRET: cluster.simulator.tokenSecret}
     const outcome = await run(
       login('--fingerprint', pin(), '--token-id', cluster.simulator.tokenId, '--secret-env', 'LAB_SECRET', '--json'),
@@ -160,7 +160,7 @@ describe('logging in', () => {
     expect((await run(['auth', 'status'])).exitCode).to.equal(78)
   })
 
-  it('takes over a context of the same cluster, never one of another', async () => {
+  it('login reuses a context of the same cluster, but never one of another cluster', async () => {
     await byToken()
     folder.write('config.yaml', `${folder.read()}# a remark\n`)
     expect((await byToken()).exitCode).to.equal(0)
@@ -172,7 +172,7 @@ describe('logging in', () => {
     expect(folder.read()).to.equal('contexts: {lab: {endpoints: [other.lan]}}\n')
   })
 
-  it('refuses contradictions and addresses that are none before anything is sent', async () => {
+  it('login rejects conflicting flags and invalid addresses before any request', async () => {
     const exit = async (argv: string[]) => (await run(argv)).exitCode
     expect(await exit(['auth', 'login', 'http://pve1.lan', '--user', 'a@pam'])).to.equal(2)
     expect(await exit(login('--token-id', 'a@pve!bb', '--secret-env', 'X', '--role', 'PVEAdmin'))).to.equal(2)
@@ -259,7 +259,7 @@ describe('logging in with a new API token', () => {
   const bodyOf = (name: string) =>
     Object.fromEntries(new URLSearchParams(server.received.find((request) => nameOf(request) === name)?.body))
 
-  it('creates one that may do what its user may, and stores that instead of the password', async () => {
+  it("login creates a token with its user's privileges, and stores it instead of the password", async () => {
     const outcome = await login('--create-token')
     expect(outcome.json()).to.deep.include({tokenId: 'root@pam!homelab', tokenCreated: true})
     expect(bodyOf('POST /access/users/root@pam/token/homelab')).to.deep.include({privsep: '0'})
@@ -269,7 +269,7 @@ describe('logging in with a new API token', () => {
     expect(seen).not.to.include(SECRET).and.not.to.include('hunter2')
   })
 
-  it('separates its privileges and grants it the role', async () => {
+  it('login creates a token with separate privileges, and grants it the role', async () => {
     expect((await login('--role', 'PVEVMAdmin')).exitCode).to.equal(0)
     expect(bodyOf('POST /access/users/root@pam/token/homelab')).to.deep.include({privsep: '1'})
     expect(bodyOf('PUT /access/acl')).to.deep.equal({
@@ -288,14 +288,14 @@ describe('logging in with a new API token', () => {
     expect(fs.existsSync(folder.file)).to.equal(false)
   })
 
-  it('says which token was left when it cannot be removed either: exit 12', async () => {
+  it('login names the leftover token if it cannot be removed, and exits with 12', async () => {
     answers['PUT /access/acl'] = refuse
     answers['DELETE /access/users/root@pam/token/homelab'] = refuse
     const outcome = await login('--role', 'PVEVMAdmin')
     expect(outcome.exitCode).to.equal(12)
     expect(outcome.json().error.hint).to.include("homelab proxmox token delete 'root@pam!homelab'")
   })
-  it('removes the token when the login cannot be saved after all, or says how', async () => {
+  it('login removes the token if the login cannot be saved, or explains how to remove it', async () => {
     const created = answers['POST /access/users/root@pam/token/homelab']!
     answers['POST /access/users/root@pam/token/homelab'] = (response) => {
       folder.write('config.yaml', 'contexts: [')
@@ -312,7 +312,7 @@ describe('logging in with a new API token', () => {
     expect(left.json().error.hint).to.include("homelab proxmox token delete 'root@pam!homelab'")
   })
 
-  it('says how to remove a token whose secret was lost on the way, or not waited for', async () => {
+  it('login explains how to remove a token whose secret never arrived', async () => {
     const creation = 'POST /access/users/root@pam/token/homelab'
     const removal = "homelab proxmox token delete 'root@pam!homelab'"
     answers[creation] = (response) => response.destroy()
@@ -324,14 +324,14 @@ describe('logging in with a new API token', () => {
     expect(interrupted.json().error.hint).to.include(removal)
   })
 
-  it('shows what turns the direction of writing in the names of a certificate', async () => {
+  it('bidirectional control characters in certificate names are escaped', async () => {
     const hostile = await httpsServer(await selfSigned('x\u202Enal.1evp'), () => {})
     const {stderr} = await runCommand(['auth', 'login', hostile.url, '--user', 'root@pam'], {configDir: folder.path})
     await hostile.close()
     expect(stderr).to.include('CN=x\\u{202e}nal.1evp').and.not.to.include('\u202E')
   })
 
-  it('shows the answers of a server under --debug without what a terminal would act on', async () => {
+  it('--debug escapes terminal sequences in server responses', async () => {
     answers['GET /version'] = (response) => response.writeHead(200, 'OK\u009B31m').end('{"data":{}}')
     const {fingerprint} = certificate
     const env = {HOMELAB_ENDPOINTS: server.url, HOMELAB_FINGERPRINT: fingerprint, HOMELAB_TOKEN_ID: 'a@pve!bb'}

@@ -23,12 +23,12 @@ const scenesOf = (release: Release): readonly Scene[] =>
 /**
  * `RECORD=1` finds out what new commands need, `RECORD=all` (half an hour) what all of them need. To record one again, delete its lines.
  */
-describe('privileges of commands', () => {
+describe('command privileges', () => {
   const recorded = (release: Release): readonly RecordedUse[] =>
     process.env['RECORD'] === 'all' ? [] : parseRecordedUses(RECORDED_PRIVILEGES[release])
 
   if (process.env['RECORD']) {
-    it('are recorded', async function () {
+    it('the privileges of commands match the recording', async function () {
       this.timeout(0)
       const old = recorded('8.4')
       const isNew = (command: string): boolean => old.every((use) => use.command !== command)
@@ -40,7 +40,7 @@ describe('privileges of commands', () => {
       write('9.2', [...newer, ...(await recordPrivileges('9.2', scenesOf('9.2'), isMissing))])
     })
   } else {
-    it('are recorded for each command of the transcripts', async () => {
+    it('every command in the transcripts has recorded privileges', async () => {
       const commands = await allCommands()
       const known = new Set([...recorded('8.4'), ...recorded('9.2')].map(({command}) => command))
       const typed = scenesOf('9.2').flatMap(({text}) =>

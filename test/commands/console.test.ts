@@ -46,7 +46,7 @@ describe('console', () => {
     })
   }
 
-  it('shows a container and nothing else on stdout, at the size of the screen', async () => {
+  it('a container console writes only its output to stdout, at the size of the terminal', async () => {
     const typist = new Typist(['login: ', 'root\r'], ['Password: ', 'x\r'], ['# ', 'stty size\r'], ['33 90\r\n', LEAVE])
     const {exitCode, stderr, stdout} = await sit(typist, ['lxc', 'console', 'dns'])
     expect(exitCode, stderr).to.equal(0)
@@ -62,13 +62,13 @@ describe('console', () => {
     expect(cluster.simulator.world.tasks.get(task!.upid)?.status).to.equal('OK')
   })
 
-  it('goes to the node that was asked for a guest of another one', async () => {
+  it('a console reaches a guest on another node through the connected node', async () => {
     const typist = new Typist(['proxy login: ', LEAVE])
     const {exitCode, stderr} = await sit(typist, ['lxc', 'console', 'proxy'])
     expect(exitCode, stderr).to.equal(0)
   })
 
-  it('pastes more than the server takes at once', async () => {
+  it("a console splits a paste that is larger than the server's limit", async () => {
     const text = 'x'.repeat(200_000)
     const typist = new Typist(
       ['login: ', 'root\r'],
@@ -90,7 +90,7 @@ describe('console', () => {
     expect(stderr).to.contain('Press Enter if the screen stays empty')
   })
 
-  it('types what is piped in, and leaves when nothing more is shown', async () => {
+  it('a console sends piped input, and exits when the output stops', async () => {
     const typist = new Typist(
       ['login: ', 'root\r'],
       ['Password: ', 'x\r'],
@@ -106,7 +106,7 @@ describe('console', () => {
     expect(stderr).not.to.contain('Disconnect with')
   })
 
-  it('is over when the guest stops, or its task is stopped', async () => {
+  it('a console ends when the guest or its task stops', async () => {
     const {world} = cluster.simulator
     const typist = new Typist()
     const running = sit(typist, ['lxc', 'console', 'dns'])
@@ -124,8 +124,8 @@ describe('console', () => {
     expect(stderr).to.contain('the console of proxy (container 201) was ended: received interrupt')
   })
 
-  describe('refuses', () => {
-    it('to sit where nobody can type', async () => {
+  describe('refusals', () => {
+    it('a console is refused without a terminal or piped input', async () => {
       const nobody = new Typist()
       nobody.isTerminal = false
       for (const [streams, flags, reason] of [
@@ -147,7 +147,7 @@ describe('console', () => {
       expect(cluster.requests).to.deep.equal([])
     })
 
-    it('a VM without a serial port, before anything is opened', async () => {
+    it('a console is refused for a VM without a serial port', async () => {
       const none = await fails(['vm', 'console', 'db'], 8, 'refused')
       expect(none).to.contain('db (VM 100) has no serial port for a console')
       expect(none).to.contain('homelab proxmox vm config set db serial0=socket')
@@ -161,7 +161,7 @@ describe('console', () => {
       expect(posts()).to.deep.equal([])
     })
 
-    it('what does not run', async () => {
+    it('a console is refused for a stopped guest', async () => {
       cluster.simulator.world.store.of('guests').update(200, {run: undefined})
       expect(await fails(['lxc', 'console', 'dns'], 8, 'refused')).to.contain('homelab proxmox lxc start dns')
       expect(await fails(['vm', 'console', 'ubuntu-22.04'], 8, 'refused')).to.contain('is a template')
@@ -169,21 +169,21 @@ describe('console', () => {
       expect(posts()).to.deep.equal([])
     })
 
-    it('a node that is unknown or off', async () => {
+    it('a console is refused for an unknown or offline node', async () => {
       expect(await fails(['node', 'console', 'pve22'], 5, 'not-found', {env: ROOT})).to.contain('Did you mean pve2?')
       await cluster.simulator.powerOff('pve3')
       await cluster.simulator.advance(10)
       expect(await fails(['node', 'console', 'pve3'], 8, 'node-offline', {env: ROOT})).to.contain('is offline')
     })
 
-    it("a token for a node's shell", async () => {
+    it('a node shell is refused for an API token', async () => {
       const text = await fails(['node', 'console', 'pve1'], 4, 'permission')
       expect(text).to.contain('homelab auth login URL --user NAME@REALM')
       expect(text).to.match(/https:\/\/\S+:\d+\/\?console=shell&xtermjs=1&vmid=0&node=pve1$/m)
     })
   })
 
-  it('says what is wrong with a token before 9.x, and takes a password', async () => {
+  it('a console explains that tokens need Proxmox VE 9, and works with a password', async () => {
     await cluster.stop()
     cluster = await startCluster({pveVersion: '8.4', speed: 1})
     const text = await fails(['lxc', 'console', 'dns', '--debug'], 4, 'authentication')
@@ -198,7 +198,7 @@ describe('console', () => {
     expect(stderr).not.to.match(/PVEVNC:[\dA-F]{8}|demo-root-password/)
   })
 
-  it('says what the server says of a websocket it does not open', async () => {
+  it("a console reports the server's reason for refusing a websocket", async () => {
     const answer = (status: number, reason: string) => ({status, reason, body: ''})
     for (const [interruption, code] of [
       [{answer: answer(401, 'permission denied - invalid PVEVNC ticket')}, 4],

@@ -23,7 +23,7 @@ describe('contexts and configuration', () => {
 
   const run = (...argv: string[]) => runCommand(argv, {configDir: folder.path})
 
-  it('lists contexts, the current one marked', async () => {
+  it('context list marks the current context', async () => {
     folder.write('config.yaml', TEXT)
     const {stdout} = await run('context', 'list')
     expect(stdout).to.match(
@@ -33,7 +33,7 @@ describe('contexts and configuration', () => {
     expect((await run('context', 'list', '--jq', '.[] | select(.current) | .name')).stdout).to.equal('lab\n')
   })
 
-  it('shows everything but secrets', async () => {
+  it('the config is shown without secrets', async () => {
     folder.write('config.yaml', TEXT)
     const show = (await run('context', 'show', '--json')).json()
     expect(show).to.deep.equal({
@@ -62,7 +62,7 @@ describe('contexts and configuration', () => {
     }
   })
 
-  it('adds, chooses and removes contexts', async () => {
+  it('adds, selects and removes contexts', async () => {
     const pin = Array.from({length: 32}, () => 'AB').join(':')
     const added = await run(
       'context',
@@ -105,7 +105,7 @@ describe('contexts and configuration', () => {
     expect((await run('context', 'list', '-o', 'name')).stdout).to.equal('lab\n')
   })
 
-  it('reads a secret from stdin and stores it for its owner alone', async () => {
+  it('reads a secret from stdin, and stores it in a private file', async () => {
     const outcome = await runCommand(
       [
         'context',
@@ -133,7 +133,7 @@ describe('contexts and configuration', () => {
     expect(fs.existsSync(file)).to.equal(false)
   })
 
-  it('refuses what cannot be a context', async () => {
+  it('rejects an invalid context', async () => {
     const exit = async (...argv: string[]) => (await run('context', 'add', ...argv)).exitCode
     expect(await exit('../x', '--endpoint', 'a.lan')).to.equal(2)
     expect(await exit('x', '--endpoint', 'http://a.lan')).to.equal(2)
@@ -142,7 +142,7 @@ describe('contexts and configuration', () => {
     expect(fs.existsSync(folder.file)).to.equal(false)
   })
 
-  it('says where things lie', async () => {
+  it('prints the paths of the config files', async () => {
     folder.write('work/.homelab.yaml', 'contexts: {}\n')
     const outcome = await runCommand(['config', 'path', '--json'], {
       configDir: folder.path,
@@ -155,7 +155,7 @@ describe('contexts and configuration', () => {
     })
   })
 
-  it('refuses a configuration that holds a secret and that others can read, whatever the command', async () => {
+  it('every command refuses a config file with a secret that other users can read', async () => {
     folder.write('config.yaml', TEXT, 0o644)
     for (const argv of [
       ['context', 'list'],

@@ -6,7 +6,7 @@ interface ErrorDocument {
   readonly error: {readonly code: string; readonly message: string; readonly hint?: string; readonly exitCode: number}
 }
 
-describe('what every command does', () => {
+describe('the behavior of every command', () => {
   const errors: {title: string; argv: string[]; exit: number; message: RegExp; hint: RegExp}[] = [
     {
       title: 'an unknown flag',
@@ -173,7 +173,7 @@ describe('what every command does', () => {
     expect(outcome.stderr).to.match(/^error: invalid configuration: 3 problems\n {2}.*config\.yaml:1:1: contxts/)
   })
 
-  it('does not call valid what makes a context current that there is not', async () => {
+  it('a current context that does not exist is invalid', async () => {
     const {ConfigFolder} = await import('../helpers/config-folder.js')
     const folder = new ConfigFolder()
     folder.write('config.yaml', 'currentContext: lba\ncontexts: {lab: {endpoints: [https://pve1.lan:8006]}}\n')
@@ -230,14 +230,14 @@ describe('what every command does', () => {
     expect(await stderr({FORCE_COLOR: '1'})).to.include('\u001B[31merror:')
   })
 
-  it('cuts a table on a terminal, and nowhere else', async () => {
+  it('truncates tables only on a terminal', async () => {
     const narrow = await runCommand(['help', 'exit-codes'], {terminalWidth: 40})
     expect(Math.max(...narrow.stdout.split('\n').map((line) => line.length))).to.equal(40)
     expect(narrow.stdout).to.include('…')
     expect((await runCommand(['help', 'exit-codes'])).stdout).not.to.include('…')
   })
 
-  it('leaves stdin to the loop around it', async () => {
+  it('does not consume the stdin of a surrounding loop', async () => {
     let touched = false
     const stdin = {
       isTTY: false,

@@ -66,19 +66,19 @@ async function columnLines(): Promise<string> {
 }
 
 describe('every command', () => {
-  it('lists what it listed before; RECORD=1 records what has changed', async () => {
+  it('the command list matches the recording (update it with RECORD=1)', async () => {
     const lines = await columnLines()
     if (process.env['RECORD']) fs.writeFileSync(COLUMNS, lines)
     expect(lines).to.equal(fs.readFileSync(COLUMNS, 'utf8'))
   })
 
-  it('takes what it took before; RECORD=1 records what has changed', async () => {
+  it('the flags and arguments match the recording (update them with RECORD=1)', async () => {
     const lines = await commandLines()
     if (process.env['RECORD']) fs.writeFileSync(FLAGS, lines)
     expect(lines).to.equal(fs.readFileSync(FLAGS, 'utf8'))
   })
 
-  it('has the global flags, a summary and an example', async () => {
+  it('every command has the global flags, a summary and an example', async () => {
     const commands = await allCommands()
     expect(commands.length).to.be.greaterThan(40)
     for (const {id, flags, summary, examples} of commands) {
@@ -96,7 +96,7 @@ describe('every command', () => {
     }
   })
 
-  it('of an entry has an example with as many arguments as it takes', async () => {
+  it('every entry command has an example with the right number of arguments', async () => {
     const commands = (await allCommands()).filter(({flags, id}) => 'dry-run' in flags && /:(create|add|set)$/.test(id))
     for (const {args, examples = [], id, strict} of commands)
       for (const example of examples) {
@@ -113,7 +113,7 @@ describe('every command', () => {
       }
   })
 
-  it('says in its help what the value of a flag is', async () => {
+  it('the help names the value of every flag', async () => {
     const nameless = (await allCommands()).flatMap(({flags, id}) =>
       Object.entries(flags).flatMap(([name, flag]) =>
         flag.type === 'option' && flag.helpValue === undefined && flag.options === undefined ? [`${id} --${name}`] : [],
@@ -122,7 +122,7 @@ describe('every command', () => {
     expect(nameless).to.deep.equal([])
   })
 
-  it('that removes something can be told not to ask', async () => {
+  it('every destructive command accepts --yes', async () => {
     const removing = (await allCommands()).filter(({id}) =>
       /:(?:clear|delete|logout|prune|remove|reset|restore|revert|rm|rollback)$/.test(id),
     )
@@ -130,13 +130,13 @@ describe('every command', () => {
     expect(removing.flatMap(({flags, id}) => ('yes' in flags ? [] : [id]))).to.deep.equal([])
   })
 
-  it('leaves the folding of its description to the width of the terminal', async () => {
+  it('no description contains manual line wrapping', async () => {
     for (const {description, id} of await allCommands()) {
       expect(description ?? '', id).not.to.match(/^[^-\n].{60,}\n[a-z]/m)
     }
   })
 
-  it('that works on several guests takes several names', async () => {
+  it('every command for several guests accepts several names', async () => {
     const commands = await allCommands()
     const several = commands.filter(({flags}) => 'selector' in flags && 'all' in flags)
     expect(several.map(({id}) => id)).to.include.members(['proxmox:vm:shutdown', 'proxmox:lxc:delete'])

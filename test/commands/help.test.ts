@@ -6,7 +6,7 @@ import {allCommands, runCommand} from '../helpers/run-command.js'
 const headings = (text: string) => text.split('\n').filter((line) => /^[A-Z][A-Z -]+$/.test(line))
 
 describe('the help of a command', () => {
-  it('has a short usage line, then description and examples, then the flags by group', async () => {
+  it('the help has a short usage line, the description, the examples and the grouped flags', async () => {
     const {exitCode, stdout} = await runCommand(['proxmox', 'vm', 'stop', '--help'])
     expect(exitCode).to.equal(0)
     expect(stdout).to.match(/USAGE\n {2}\$ homelab proxmox vm stop \[NAME\.{3}\] \[flags\]\n/)
@@ -16,7 +16,7 @@ describe('the help of a command', () => {
     )
   })
 
-  it('leaves the global flags to a page of their own', async () => {
+  it('the help leaves the global flags to their own page', async () => {
     const {stdout} = await runCommand(['proxmox', 'vm', 'list', '--help'])
     expect(stdout).not.to.contain('--no-project')
     expect(stdout.trimEnd().split('\n').at(-1)).to.contain('homelab help flags')
@@ -27,7 +27,7 @@ describe('the help of a command', () => {
     for (const [name] of globals) expect(page.stdout).to.contain(`--${name}`)
   })
 
-  it('shows every flag of its own', async () => {
+  it('the help lists every flag of the command', async () => {
     for (const {flags, id} of (await allCommands()).filter(({id}) => /^proxmox:(vm|job|snapshot):/.test(id))) {
       const {stdout} = await runCommand([...id.split(':'), '--help'])
       for (const [name, flag] of Object.entries(flags))

@@ -280,7 +280,7 @@ const WORKS = [
 ]
 
 describe('the word proxmox', () => {
-  it('may be left out of every command', async () => {
+  it('every command works without the word proxmox', async () => {
     for (const {id} of await allCommands()) {
       const words = id.split(':')
       expect(fullWords(words)).to.deep.equal(words)
@@ -289,7 +289,7 @@ describe('the word proxmox', () => {
     }
   })
 
-  it('may be left out of help', async () => {
+  it('help works without the word proxmox', async () => {
     const {stdout} = await runCommand(['help', 'proxmox', 'vm', 'list'])
     expect(stdout).to.include('homelab proxmox vm list')
     expect((await runCommand(['vm', 'list', '--help'])).stdout).to.equal(stdout)
@@ -298,7 +298,7 @@ describe('the word proxmox', () => {
   })
 })
 
-describe('words of other tools', () => {
+describe('commands from other tools', () => {
   for (const [typed, meant] of Object.entries(MEANT)) {
     it(`${typed}: ${meant}`, async () => {
       const {exitCode, json, stderr} = await runCommand([...typed.split(' '), '--json'])
@@ -310,7 +310,7 @@ describe('words of other tools', () => {
     })
   }
 
-  it('are answered the same with --help', async () => {
+  it('commands from other tools get the same suggestion with --help', async () => {
     const {exitCode, stderr} = await runCommand(['vm', 'restart', 'db', '--help'])
     expect(exitCode).to.equal(2)
     expect(stderr).to.include('hint: did you mean: homelab proxmox vm reboot NAME')
@@ -378,7 +378,7 @@ function oppositesOf(flag: string): string[] {
 }
 
 describe('suggested flags', () => {
-  it('never mean the opposite of what was typed', async () => {
+  it('a suggested flag never means the opposite of the typed one', async () => {
     for (const {flags, id} of await allCommands()) {
       const names = Object.entries(flags).flatMap(([name, flag]) =>
         flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],

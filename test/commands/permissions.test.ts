@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
-describe('a login that may only look', () => {
+describe('a read-only login', () => {
   let cluster: TestCluster
   let env: Readonly<Record<string, string>>
 
@@ -19,7 +19,7 @@ describe('a login that may only look', () => {
   const run = (...argv: string[]) => cluster.run(argv, {env})
   const grant = "homelab proxmox acl add /vms/103 --token 'automation@pve!ci' --role PVEVMUser"
 
-  it('learns which privilege is missing, where, and how to get it', async () => {
+  it('a refusal names the missing privilege, its path and how to grant it', async () => {
     const {exitCode, stderr} = await run('proxmox', 'vm', 'start', 'scratch')
     expect(exitCode).to.equal(4)
     expect(stderr)
@@ -27,14 +27,14 @@ describe('a login that may only look', () => {
       .and.include(`: ${grant}\n`)
   })
 
-  it('learns it for each of several guests', async () => {
+  it('a refusal names the missing privilege for each of several guests', async () => {
     const {results} = (await run('proxmox', 'vm', 'start', 'scratch', 'db', '--json')).json()
     expect(results[0].error.hint).to.include(grant)
     expect(results[1].ok).to.equal(true)
     expect((await run('proxmox', 'vm', 'start', 'scratch', 'db')).stdout).to.include(`: ${grant}\n`)
   })
 
-  it('learns all that is missing where the server names nothing', async () => {
+  it('a refusal lists all missing privileges if the server names none', async () => {
     const {stderr} = await run('proxmox', 'lxc', 'clone', 'playground', 'copy')
     expect(stderr).to.match(/VM\.Clone is missing on \/vms\/202/)
     const created = await run('proxmox', 'vm', 'create', 'web', '--empty', '--storage', 'local-lvm')
@@ -44,7 +44,7 @@ describe('a login that may only look', () => {
       .and.include("homelab auth role 'proxmox vm create --empty --storage' --token 'automation@pve!ci'\n")
   })
 
-  it('learns beforehand what it may do', async () => {
+  it('auth check reports the allowed commands in advance', async () => {
     const start = await run('auth', 'check', 'vm', 'start', 'scratch', '--json')
     expect(start.exitCode).to.equal(10)
     expect(start.json()).to.deep.equal({
@@ -72,7 +72,7 @@ describe('a login that may only look', () => {
     expect(show.stdout).to.match(/^VM\.Audit +\/vms +yes$/m)
   })
 
-  it('is told when the privileges for a command are not known', async () => {
+  it('auth check reports a command whose privileges are unknown', async () => {
     const unknown = await run('auth', 'role', 'api get /version')
     expect(unknown.exitCode).to.equal(5)
     expect(unknown.stderr).to.include('the privileges for "proxmox api get" are not known')

@@ -69,7 +69,7 @@ describe('several targets', () => {
     await cluster.stop()
   })
 
-  it('have one form in every command, with and without --dry-run', async () => {
+  it('results for several targets have the same shape in every command, with and without --dry-run', async () => {
     const run = async (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: folder.path})
     const commands = await allCommands()
     const aliases = new Set(commands.flatMap(({aliases: shown, hiddenAliases}) => [...shown, ...hiddenAliases]))

@@ -84,8 +84,8 @@ async function run(
   return outcome
 }
 
-describe('being interrupted', () => {
-  it('says what goes on and how to pick it up: Ctrl-C is 130', async () => {
+describe('interruptions', () => {
+  it('Ctrl-C exits with 130, and names the running tasks and how to wait for them', async () => {
     const {exitCode, stderr, stdout} = await run('obeys', [], (send) => send('SIGINT'))
     expect(exitCode).to.equal(130)
     expect(stdout).to.equal('')
@@ -94,7 +94,7 @@ describe('being interrupted', () => {
     )
   })
 
-  it('says the same as JSON: SIGTERM is 143', async () => {
+  it('SIGTERM exits with 143, and reports the running tasks as JSON', async () => {
     const {exitCode, stderr, stdout} = await run('obeys', ['--json'], (send) => send('SIGTERM'))
     expect(exitCode).to.equal(143)
     expect(stderr).to.equal('')
@@ -107,7 +107,7 @@ describe('being interrupted', () => {
     })
   })
 
-  it('ends as with SIGTERM when its terminal is closed, which several signals may say', async () => {
+  it('a closed terminal ends a command like SIGTERM, even if several signals arrive', async () => {
     const {exitCode, exited} = await run('obeys', [], (send) => {
       send('SIGHUP')
       send('SIGHUP')
@@ -115,13 +115,13 @@ describe('being interrupted', () => {
     expect([exitCode, exited]).to.deep.equal([143, []])
   })
 
-  it('prints the result of what was finished all the same', async () => {
+  it('an interrupted command still prints its finished results', async () => {
     const {exitCode, stdout} = await run('finishes', ['--json'], (send) => send('SIGINT'))
     expect(JSON.parse(stdout)).to.deep.equal({done: true})
     expect(exitCode).to.equal(0)
   })
 
-  it('ends at once on the second Ctrl-C', async () => {
+  it('a second Ctrl-C exits at once', async () => {
     const {exited} = await run('obeys', [], (send) => {
       send('SIGINT')
       send('SIGINT')
@@ -143,13 +143,13 @@ describe('being interrupted', () => {
     })
   }
 
-  it('does not wait for work that does not stop', async () => {
+  it('an interrupted command does not wait for work that ignores the signal', async () => {
     const {exited, stdout} = await run('deaf', ['--json'], (send) => send('SIGINT'))
     expect(exited).to.deep.equal([130])
     expect(JSON.parse(stdout).error.upid).to.equal(UPID)
   })
 
-  it('names the task when the wait ran out of time', async () => {
+  it('a timeout names the running task', async () => {
     const {exitCode, stdout} = await run('times-out', ['--json'], () => {})
     expect(exitCode).to.equal(124)
     expect(JSON.parse(stdout).error).to.include({
@@ -159,12 +159,12 @@ describe('being interrupted', () => {
     })
   })
 
-  it('ends quietly when nobody reads on', async () => {
+  it('a closed stdout ends the command quietly', async () => {
     const {exitCode, stderr, stdout} = await run('obeys', [], (send) => send('pipe'))
     expect({exitCode, stderr, stdout}).to.deep.equal({exitCode: undefined, stderr: '', stdout: ''})
   })
 
-  it('reads the wait flags as milliseconds, and says what is wrong with them', async () => {
+  it('the wait flags are parsed as milliseconds, and invalid values are explained', async () => {
     const {stdout} = await run('obeys', ['--json', '--timeout', 'soon'], () => {})
     expect(JSON.parse(stdout).error).to.include({
       code: 'usage',

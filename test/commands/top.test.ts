@@ -12,21 +12,21 @@ describe('top at a terminal', () => {
   const watch = (typist: Typist, ...flags: string[]) =>
     cluster.run(['top', ...flags], {terminalWidth: 120, runtime: {rawStreams: () => typist}})
 
-  it('shows the cluster until a key ends it, and prints nothing then', async () => {
+  it('top shows the cluster until a key ends it, and prints nothing afterwards', async () => {
     const typist = new Typist(['VMID', 'q'])
     expect(await watch(typist)).to.include({exitCode: 0, stdout: ''})
     expect(typist.shown).to.contain('pve1').and.to.contain('sort  h history')
     expect(typist.isRaw).to.equal(false)
   })
 
-  it('runs another command in between, and comes back', async () => {
+  it('top runs another command, and returns', async () => {
     const typist = new Typist(['VMID', '/dns\rl'], ['filter: dns', 'q'])
     const {exitCode, stderr} = await watch(typist, '--no-input')
     expect(exitCode, stderr).to.equal(0)
     expect(stderr).to.contain('$ homelab proxmox task list --guest 200')
   })
 
-  it('prints once for a program', async () => {
+  it('top prints once without a terminal', async () => {
     const typist = new Typist()
     const {json} = await watch(typist, '--json')
     expect(json()).to.have.keys('guests', 'nodes', 'storages', 'tasks')

@@ -13,7 +13,7 @@ const tasks = [...page.matchAll(/^\| (.+?) +\| (.+?) +\| `(homelab .+?)` +\|$/gm
 
 /** Later rows depend on earlier ones, so the tasks run in page order on one cluster. */
 describe('tasks of the web interface', () => {
-  it('are at least 60', () => expect(tasks).to.have.length.greaterThan(59))
+  it('at least 60 tasks of the web interface are covered', () => expect(tasks).to.have.length.greaterThan(59))
 
   for (const pveVersion of ['8.4', '9.2'] as const)
     describe(`on Proxmox VE ${pveVersion}`, () => {

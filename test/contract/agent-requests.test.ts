@@ -18,7 +18,7 @@ const questions: AgentQuery[] = [
 const orders: AgentCommand[] = ['fsfreeze-freeze', 'fsfreeze-status', 'fsfreeze-thaw', 'fstrim', 'ping', 'shutdown']
 const content = Buffer.alloc(46_080, 0xff).toString('base64')
 
-describe('what is asked of the inside of guests', () => {
+describe('guest agent requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const agent = new AgentRepository(connection)

@@ -5,7 +5,7 @@ import {loadSchema, PVE_VERSIONS, type PropertySchema} from '../../src/schema/sc
 /** Parameters of the call that are no options of a guest. */
 const NOT_KEYS = new Set(['delete', 'digest', 'force', 'node', 'revert', 'skiplock', 'vmid'])
 
-describe('keys of a configuration', () => {
+describe('config keys', () => {
   for (const type of ['qemu', 'lxc'] as const) {
     const declared = new Map<string, PropertySchema[]>()
     for (const version of PVE_VERSIONS) {
@@ -14,11 +14,11 @@ describe('keys of a configuration', () => {
         if (!NOT_KEYS.has(key)) declared.set(key, [...(declared.get(key) ?? []), schema])
     }
 
-    it(`${type}: are those that some release declares`, () => {
+    it(`every ${type} config key is declared by some release`, () => {
       expect(configKeys(type)).to.deep.equal([...declared.keys()].sort())
     })
 
-    it(`${type}: are read as the releases declare them`, () => {
+    it(`${type} config keys are parsed as the releases declare them`, () => {
       for (const [key, schemas] of declared) {
         const types = new Set(schemas.map((schema) => schema.type))
         const kind = types.has('boolean') ? 'boolean' : types.has('integer') || types.has('number') ? 'number' : 'text'

@@ -19,7 +19,7 @@ const USUAL = {
   node: 'pve1',
 } as const
 
-describe('what is asked about backup jobs', () => {
+describe('backup job requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const jobs = new JobRepository(connection)

@@ -2,7 +2,7 @@ import {JobRepository} from '../../src/repositories/cluster/jobs.js'
 import {GuestRepository} from '../../src/repositories/guest/guests.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
-describe('requests of the life of guests', () =>
+describe('guest lifecycle requests', () =>
   itSendsValidRequests(
     requestsOf((connection) => {
       const jobs = new JobRepository(connection)

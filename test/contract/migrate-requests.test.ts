@@ -12,7 +12,7 @@ const request = {
   shutdownSeconds: 60,
 }
 
-describe('requests to move guests', () => {
+describe('migration requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const migrations = new MigrateRepository(connection)

@@ -5,7 +5,7 @@ import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 const vm = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1'} as const
 const container = {...vm, type: 'lxc'} as const
 
-describe('what is asked while waiting, and for statistics', () => {
+describe('requests for waiting and statistics', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const monitor = new GuestRepository(connection)

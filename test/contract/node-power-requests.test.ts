@@ -1,7 +1,7 @@
 import {NodePowerRepository} from '../../src/repositories/node/nodes.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
-describe('what is sent to switch a node', () => {
+describe('node power requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const machines = new NodePowerRepository(connection)

@@ -2,10 +2,10 @@ import {HaRepository} from '../../src/repositories/cluster/ha.js'
 import {MappingRepository} from '../../src/repositories/cluster/mappings.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
-describe('what is asked before guests are placed', () => {
+describe('placement requests', () => {
   itSendsValidRequests(requestsOf((connection) => [new HaRepository(connection).members()]))
 
-  describe('before 9.0, and until a cluster of 9.x has made rules of its groups', () => {
+  describe('before 9.0, and on 9.x before the HA groups were migrated to rules', () => {
     itSendsValidRequests(requestsOf((connection) => [new HaRepository(connection).groups()]))
   })
 
@@ -16,7 +16,7 @@ describe('what is asked before guests are placed', () => {
     )
   })
 
-  describe('about resource mappings, which only guests of 8.0 and later can have', () => {
+  describe('resource mappings, since 8.0', () => {
     itSendsValidRequests(
       requestsOf((connection) =>
         (['pci', 'usb', 'dir'] as const).map((kind) => new MappingRepository(connection).list(kind)),

@@ -31,7 +31,7 @@ export function itSendsValidRequests(
   versions: readonly PveVersion[] = ['7.4', '8.4', '9.2'],
 ): void {
   for (const version of versions) {
-    it(`are taken by ${version}`, () => {
+    it(`the requests are valid on ${version}`, () => {
       const sent = requests()
       expect(sent).not.to.deep.equal([])
       expect(

@@ -3,7 +3,7 @@ import {PVE_VERSIONS} from '../../src/schema/schema.js'
 import {assertValidRequest, requestProblems} from './request-validity.js'
 
 describe('assertValidRequest', () => {
-  it('accepts what every version takes', () => {
+  it('accepts a request that is valid in every version', () => {
     for (const version of PVE_VERSIONS) {
       assertValidRequest(version, 'GET', '/cluster/resources', {type: 'vm'})
       assertValidRequest(version, 'POST', '/nodes/pve1/qemu/9000/clone', {newid: 105, name: 'web', full: true})
@@ -25,7 +25,7 @@ describe('assertValidRequest', () => {
     expect(() => assertValidRequest('8.4', 'GET', '/cluster/nope')).to.throw('GET /cluster/nope on 8.4: no such method')
   })
 
-  it('knows what came and went between versions', () => {
+  it('detects endpoints and parameters that differ between versions', () => {
     const exec = {method: 'POST', path: '/nodes/pve1/qemu/100/agent/exec', params: {command: ['ls', '-l']}}
     expect(requestProblems('7.4', exec)).to.have.length(1)
     expect(requestProblems('9.2', exec)).to.deep.equal([])

@@ -39,7 +39,7 @@ describe('options of storages', () => {
         return since === undefined || Number(since) <= Number(version)
       }
 
-      it(`${version} takes all of ${type} when it is added, and those that change later`, () => {
+      it(`${version} accepts every option of ${type} on creation, and the changeable ones in an update`, () => {
         const all = [...required, ...fixed, ...changeable, ...secret].filter((option) => known(option))
         const params = Object.fromEntries(all.map((option) => [option, valueOf(option)]))
         expect(

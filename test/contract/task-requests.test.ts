@@ -4,7 +4,7 @@ import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const UPID = parseUpid('UPID:pve1:00005A3F:000B574D:6B0178DD:qmshutdown:100:root@pam!t1:')!
 
-describe('what is asked about tasks', () => {
+describe('task requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const tasks = new TaskRepository(connection)

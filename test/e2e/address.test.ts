@@ -34,11 +34,11 @@ for (const pveVersion of RELEASES) {
     const vm = (...args: string[]) => cluster.run(['proxmox', 'vm', 'ip', ...args])
     const lxc = (...args: string[]) => cluster.run(['proxmox', 'lxc', 'ip', ...args])
 
-    it('is the one of the first card, and nothing else on stdout', async () => {
+    it('the address of the first NIC is the only output on stdout', async () => {
       expect(await vm('db')).to.deep.include({stdout: '192.0.2.100\n', stderr: '', exitCode: 0})
     })
 
-    it('is chosen by card, network and family', async () => {
+    it('an address can be selected by NIC, network and family', async () => {
       expect(await vm('db', '--net', '0', '--family', '6')).to.include({stdout: '2001:db8::100\n'})
       expect(await vm('db', '--cidr', '198.51.100.0/24')).to.include({stdout: '198.51.100.2\n'})
       expect(await vm('db', '--all')).to.include({stdout: '192.0.2.100\n2001:db8::100\n198.51.100.2\n'})
@@ -47,7 +47,7 @@ for (const pveVersion of RELEASES) {
       })
     })
 
-    it('says more as JSON', async () => {
+    it('--json includes the details of an address', async () => {
       expect((await vm('db', '--json')).json()).to.deep.equal({
         vmid: 100,
         name: 'db',
@@ -63,7 +63,7 @@ for (const pveVersion of RELEASES) {
       expect((await vm('db', '--all', '--cidr', '10.0.0.0/8', '--json')).json()).to.deep.equal([])
     })
 
-    it('is missing with exit 5 where nothing matches', async () => {
+    it('no matching address exits with 5', async () => {
       expect((await vm('db', '--cidr', '10.0.0.0/8', '--json')).json().error).to.include({
         code: 'not-found',
         exitCode: 5,
@@ -73,7 +73,7 @@ for (const pveVersion of RELEASES) {
       expect(await vm('db', '--cidr', '300.0.0.0/8')).to.include({exitCode: 2})
     })
 
-    it("is the configuration's where the guest tells none, and says so", async () => {
+    it('the configured address is used, with a note, if the guest reports none', async () => {
       const {store} = cluster.simulator.world
       const {config} = store.of('guests').get(103)!
       store.of('guests').update(103, {config: {...config, ipconfig0: 'ip=192.0.2.33/24,gw=192.0.2.1'}})
@@ -83,14 +83,14 @@ for (const pveVersion of RELEASES) {
       expect((await vm('scratch', '--json')).json()).to.include({source: 'config', net: 'net0'})
     })
 
-    it('fails with the reason and a remedy where nobody knows', async () => {
+    it('an unknown address fails with the reason and a fix', async () => {
       cluster.simulator.world.store.of('guests').update(102, {behaviour: {}})
       const failed = (await vm('ci', '--json')).json().error
       expect(failed).to.include({code: 'conflict', exitCode: 6})
       expect(failed.hint).to.contain('qemu-guest-agent')
     })
 
-    it('of a container is what its node sees', async () => {
+    it("a container's address comes from its node", async () => {
       expect(await lxc('dns')).to.include({stdout: '192.0.2.2\n', exitCode: 0})
       expect((await lxc('dns', '--json')).json()).to.include({
         vmid: 200,
@@ -101,7 +101,7 @@ for (const pveVersion of RELEASES) {
       })
     })
 
-    it('of a stopped container is the static one, or unknown', async () => {
+    it('a stopped container has its static address, or none', async () => {
       const {store} = cluster.simulator.world
       expect(await lxc('playground')).to.include({exitCode: 6})
       const {config} = store.of('guests').get(202)!

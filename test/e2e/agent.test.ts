@@ -14,12 +14,12 @@ for (const pveVersion of RELEASES) {
     const agent = (...args: string[]) => cluster.run(['proxmox', 'vm', 'agent', ...args])
     const about = {vmid: 100, name: 'db', node: 'pve1'}
 
-    it('answers a ping', async () => {
+    it('the agent answers a ping', async () => {
       expect(await agent('ping', 'db')).to.include({exitCode: 0, stdout: 'the guest agent of db responds\n'})
       expect((await agent('ping', 'db', '--json')).json()).to.deep.equal({...about, answering: true})
     })
 
-    it('fails in three ways, each with its remedy', async () => {
+    it('each of the three agent failures has its own fix', async () => {
       const {store} = cluster.simulator.world
       const {config} = store.of('guests').get(101)!
       store.of('guests').update(101, {config: {...config, agent: '0'}})
@@ -35,14 +35,14 @@ for (const pveVersion of RELEASES) {
       expect(await error('scratch')).to.match(/^not-running: .*vm start scratch/)
     })
 
-    it('tells what it is and what it may', async () => {
+    it('agent info lists the version and the allowed commands', async () => {
       const info = (await agent('info', 'db', '--json')).json()
       expect(info).to.include({...about, version: '9.2.0'})
       expect(info.enabled).to.include.members(['exec', 'file-read', 'ping'])
       expect(info.disabled).to.deep.equal([])
     })
 
-    it('tells about the guest, in our words', async () => {
+    it("agent commands report the guest's details with homelab's field names", async () => {
       expect((await agent('osinfo', 'db', '--json')).json().os).to.include({
         id: 'debian',
         versionId: '12',
@@ -71,7 +71,7 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
-    it('freezes and thaws, once', async () => {
+    it('the agent freezes and thaws the file systems once', async () => {
       const state = async () => (await agent('fsfreeze', 'status', 'db', '--jq', '.frozen')).stdout.trim()
       expect(await state()).to.equal('false')
       const frozen = await agent('fsfreeze', 'freeze', 'db', '--json')
@@ -83,7 +83,7 @@ for (const pveVersion of RELEASES) {
       expect((await agent('fsfreeze', 'thaw', 'db')).stdout).to.contain('thawed already')
     })
 
-    it('trims', async () => {
+    it('the agent trims the file systems', async () => {
       cluster.simulator.world.store.of('guests').update(100, {
         behaviour: {
           agent: {
@@ -113,7 +113,7 @@ for (const pveVersion of RELEASES) {
       ['ping', 'ping'],
       ['shutdown', 'shutdown'],
     ] as const) {
-      it(`fails with the words of an agent that refuses ${words.join(' ')}`, async () => {
+      it(`an agent that refuses ${words.join(' ')} fails the command with its message`, async () => {
         const fault = await cluster.simulator.faults.add({kind: 'agent-refusal', vmid: 100, command})
         const {exitCode, json, stdout} = await agent(...words, 'db', '--json')
         await cluster.simulator.faults.clear(fault.id)

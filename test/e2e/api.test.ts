@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
-describe('any path of the API', () => {
+describe('the api command', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
@@ -17,7 +17,7 @@ describe('any path of the API', () => {
     expect(await cluster.run(argv)).to.include({exitCode: 0, stdout: ''})
   })
 
-  it('takes a path as a browser or a log shows it, and says what is none', async () => {
+  it('accepts paths copied from a browser or a log, and rejects invalid ones', async () => {
     const get = async (path: string) => {
       const {exitCode, json} = await cluster.run(['proxmox', 'api', 'get', path, '--json'])
       return {exitCode, result: json()}

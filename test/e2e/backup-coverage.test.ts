@@ -36,7 +36,7 @@ for (const pveVersion of RELEASES) {
           volumes.put(key, {...volume, ctime: (volume.ctime ?? 0) - seconds})
     }
 
-    it('tells of each guest by which jobs and how lately it was saved', async () => {
+    it('coverage lists the jobs and the last backup of each guest', async () => {
       await done('job', 'create', 'git', 'proxy', '--id', 'nightly', '--schedule', '02:00', '--storage', 'nas')
       await done('job', 'create', 'db', '--id', 'off', '--schedule', '02:00', '--storage', 'nas', '--disable')
       await done('backup', 'run', 'git', '--storage', 'nas')
@@ -61,7 +61,7 @@ for (const pveVersion of RELEASES) {
       expect(people.stdout).to.match(/101 +git +pve2 +ok +\d+s +nas +nightly/)
     })
 
-    it('ends with 10 when a backup is too old or missing, and goes by the newest on any storage', async () => {
+    it('coverage exits with 10 for an old or missing backup, and uses the newest one on any storage', async () => {
       await done('backup', 'run', 'git', 'db', '--storage', 'nas')
       age(30 * 3600)
       await done('backup', 'run', 'db', '--storage', 'local')
@@ -93,7 +93,7 @@ for (const pveVersion of RELEASES) {
       await done(...prune, '--trust-server')
     })
 
-    it('goes by the clock of the server where that of this computer is wrong', async () => {
+    it("coverage uses the server's clock if the local clock is wrong", async () => {
       await done('backup', 'run', 'git', '--storage', 'nas')
       const now = () => Date.now() - 30 * 24 * 3_600_000
       const {stderr, json} = await cluster.run(['proxmox', 'backup', 'coverage', 'git', '--json'], {runtime: {now}})
@@ -102,7 +102,7 @@ for (const pveVersion of RELEASES) {
       expect(stderr).to.match(/warning: the server clock is \d+ minutes ahead of the clock of this computer/)
     })
 
-    it('does not take the backup of another guest for one of its own', async () => {
+    it('coverage does not count the backup of another guest', async () => {
       await done('backup', 'run', 'git', '--storage', 'nas')
       const guests = cluster.simulator.world.store.of('guests')
       const proxy = guests.get(201)!
@@ -160,7 +160,7 @@ for (const pveVersion of RELEASES) {
       expect((await coverage('201')).result[0]).to.include({coverage: 'ok'})
     })
 
-    it('gives no all-clear for a backup whose owner cannot be read', async () => {
+    it('coverage does not report ok for a backup whose owner cannot be read', async () => {
       await done('backup', 'run', 'git', '--storage', 'nas')
       const answer = {status: 500, reason: 'unable to extract', contentType: '', body: ''}
       cluster.meddle = ({path}) => (path.includes('extractconfig') ? {answer} : undefined)
@@ -170,7 +170,7 @@ for (const pveVersion of RELEASES) {
       expect(subjectOf('no backup')).not.to.contain('git')
     })
 
-    it('says which disks are left out, and takes templates in on request', async () => {
+    it('coverage lists excluded disks, and includes templates on request', async () => {
       const guests = cluster.simulator.world.store.of('guests')
       const db = guests.get(100)!
       guests.update(100, {config: {...db.config, scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=8G'}})
@@ -183,7 +183,7 @@ for (const pveVersion of RELEASES) {
       expect((await coverage('ubuntu-22.04')).result).to.have.length(1)
     })
 
-    it('says after a backup which disks are not in it', async () => {
+    it('a backup lists the disks that it does not contain', async () => {
       await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
       const {stdout} = await cluster.run(['proxmox', 'backup', 'run', 'proxy', '--storage', 'nas'])
       expect(stdout).to.contain(', without mp0')
@@ -193,7 +193,7 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
-    it('does not say that there is none where it could not look', async () => {
+    it('coverage does not report a missing backup if a storage cannot be listed', async () => {
       await done('backup', 'run', 'ci', '--storage', 'local')
       await cluster.simulator.powerOff('pve3')
       const {exitCode, result, stderr} = await coverage('102', 'git', '--max-age', '26h')
@@ -203,7 +203,7 @@ for (const pveVersion of RELEASES) {
       expect(stderr).to.match(/unknown for 102/)
     })
 
-    it('says when the jobs may not be seen', async () => {
+    it('coverage reports that the login may not see the jobs', async () => {
       const access = cluster.simulator.world.store.of('acl')
       for (const [key, {ugid}] of [...access.entries()]) if (ugid === 'auditor@pve') access.delete(key)
       access.put('vms', {path: '/vms', type: 'user', ugid: 'auditor@pve', roleid: 'PVEAuditor', propagate: 1} as never)

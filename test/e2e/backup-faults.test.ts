@@ -297,7 +297,7 @@ const TROUBLES: readonly Trouble[] = [
   },
 ]
 
-describe('backups while something goes wrong', () => {
+describe('backups with injected faults', () => {
   for (const [pveVersion, kind] of [
     ['9.2', 'qemu'],
     ['8.4', 'lxc'],
@@ -319,7 +319,7 @@ describe('backups while something goes wrong', () => {
 
       for (const [index, trouble] of TROUBLES.entries()) {
         const storage = trouble.name !== 'the storage is full' && (index + (kind === 'lxc' ? 1 : 0)) % 2 ? 'pbs' : 'nas'
-        it(`tells the truth when ${trouble.name} (${storage})`, async () => {
+        it(`reports the real outcome when ${trouble.name} (${storage})`, async () => {
           addBackupServer(cluster)
           const scene = new Scene(cluster, kind, storage)
           await trouble.arrange(scene)
@@ -340,7 +340,7 @@ describe('backups while something goes wrong', () => {
     })
   }
 
-  it('does not take an old backup for a running one when the node has had hundreds of tasks', async () => {
+  it('does not mistake an old backup for a running one after hundreds of tasks on the node', async () => {
     const cluster = await startCluster({speed: 40})
     try {
       const {ask} = clientOf(cluster.simulator)
@@ -359,7 +359,7 @@ describe('backups while something goes wrong', () => {
     }
   })
 
-  it('makes one backup of two that are asked for at the same moment', async () => {
+  it('two simultaneous requests create one backup', async () => {
     const cluster = await startCluster({speed: 40})
     try {
       addBackupServer(cluster)

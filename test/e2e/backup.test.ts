@@ -70,7 +70,7 @@ for (const pveVersion of RELEASES) {
       expect(result.time).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/)
     })
 
-    it('saves only where the storage is, and says where each would go', async () => {
+    it('backs up only to storages that the node has, and reports the storage for each guest', async () => {
       const {exitCode, result} = await backup('run', '--all', '--storage', 'nas', '--dry-run')
       expect(exitCode).to.equal(9)
       expect(result.summary).to.deep.equal({ok: 5, failed: 2})
@@ -81,7 +81,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('run', '-l', 'tag=nothing', '--storage', 'nas')).stderr).to.equal('no guests found\n')
     })
 
-    it('does not take a storage that is disabled for one that does not exist', async () => {
+    it('distinguishes a disabled storage from a missing one', async () => {
       const storages = stores().of('storages')
       const nas = storages.get('nas')!
       storages.put('nas', {...nas, config: {...nas.config, disable: 1}})
@@ -94,7 +94,7 @@ for (const pveVersion of RELEASES) {
       expect(listed.result.error.message).to.contain('disabled or not accessible')
     })
 
-    it('lists every storage once, by guest, age, kind and place', async () => {
+    it('lists each storage once, and filters by guest, age, type and storage', async () => {
       await made('git', 'proxy', '--storage', 'nas')
       await made('git', '--storage', 'pbs')
       await made('ci', '--storage', 'local')
@@ -148,7 +148,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('show', 'git@latest')).exitCode).to.equal(5)
     })
 
-    it('keeps older backups when it is told to, also where the storage keeps no more', async () => {
+    it("keeps older backups on request, even if the storage's retention would delete them", async () => {
       const nas = stores().of('storages').get('nas')!
       const config = {...nas.config, 'prune-backups': 'keep-last=1'}
       stores()
@@ -160,7 +160,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('list', 'scratch')).result).to.have.length(1)
     })
 
-    it('prunes what the rules say, guest by guest, and leaves protected ones', async () => {
+    it("prunes each guest's backups by the rules, and keeps protected ones", async () => {
       for (let round = 0; round < 3; round++) await made('git', 'proxy', '--storage', 'nas')
       await backup('protect', 'git@oldest')
       cluster.requests.length = 0
@@ -184,7 +184,7 @@ for (const pveVersion of RELEASES) {
       }
     })
 
-    it('removes nothing where the server would prune otherwise than the rules say', async () => {
+    it('deletes nothing if the server would prune differently from the rules', async () => {
       for (let round = 0; round < 3; round++) await made('git', '--storage', 'nas')
       const volumes = [...stores().of('volumes').values()].filter(({content}) => content === 'backup')
       const marks = volumes.map(({ctime, volid}) => ({volid, ctime, vmid: 101, type: 'qemu', mark: 'remove'}))
@@ -206,7 +206,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('list', 'git')).result).to.have.length(3)
     })
 
-    it('restores a container beside the original without touching anything of it', async () => {
+    it('restores a container next to the original without changing the original', async () => {
       option(201, {
         mp0: 'nas:201/vm-201-disk-0.raw,mp=/data,backup=1,size=8G',
         mp1: '/srv/production,mp=/srv',
@@ -272,7 +272,7 @@ for (const pveVersion of RELEASES) {
       expect(onlyGets()).to.equal(true)
     })
 
-    it('overwrites a guest in its place, after a backup of what is there', async () => {
+    it('restores a guest in place, after a backup of its current state', async () => {
       const {volume} = await made('git', '--storage', 'nas')
       option(101, {memory: '512'})
       cluster.requests.length = 0
@@ -287,7 +287,7 @@ for (const pveVersion of RELEASES) {
       expect(safety.result.config.memory).to.equal('512')
     })
 
-    it('refuses to bring back a name in place that another guest has got since', async () => {
+    it('refuses a restore in place if another guest has taken the name', async () => {
       const {volume} = await made('git', '--storage', 'nas')
       for (const [from, to] of [
         ['git', 'git-old'],
@@ -320,7 +320,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('restore', volume, '--in-place', '--dry-run')).exitCode).to.equal(0)
     })
 
-    it('does nothing in place when what is there cannot be saved', async () => {
+    it('cancels a restore in place if the safety backup fails', async () => {
       const {volume} = await made('git', '--storage', 'nas')
       option(101, {memory: '512'})
       await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', text: 'no luck'})
@@ -331,7 +331,7 @@ for (const pveVersion of RELEASES) {
       expect(config(101)).to.include({memory: '512'})
     })
 
-    it('lets a deleted guest come back as it was, found by its name in the notes', async () => {
+    it('restores a deleted guest, found by its name in the backup notes', async () => {
       await made('scratch', '--storage', 'nas')
       await run('vm', 'delete', 'scratch', '--yes')
       const {exitCode, result} = await backup('restore', 'scratch@latest', '--vmid', '103')
@@ -340,7 +340,7 @@ for (const pveVersion of RELEASES) {
       expect(config(103)['net0']).to.equal('virtio=BC:24:11:00:01:03,bridge=vmbr0')
     })
 
-    it('says what a failed restore left behind', async () => {
+    it('reports what a failed restore left behind', async () => {
       const {volume} = await made('scratch', '--storage', 'nas')
       await cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', text: 'no luck'})
       const {exitCode, result} = await backup('restore', volume, '--as', 'broken')

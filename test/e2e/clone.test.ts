@@ -31,7 +31,7 @@ for (const pveVersion of RELEASES) {
       ['vm', 'db', 'pve1'],
       ['lxc', 'playground', 'pve3'],
     ] as const) {
-      it(`${noun}: copies a guest that is no template`, async () => {
+      it(`${noun}: clones a guest that is not a template`, async () => {
         const {exitCode, result} = await run(noun, 'clone', source, 'copy', '--description', 'for tests')
         expect(exitCode, JSON.stringify(result)).to.equal(0)
         expect(result).to.deep.include({name: 'copy', node, status: 'stopped', linked: false})
@@ -42,7 +42,7 @@ for (const pveVersion of RELEASES) {
         expect(shown.config.description.trim()).to.equal('for tests')
       })
 
-      it(`${noun}: makes a linked clone of a template, and of nothing else`, async () => {
+      it(`${noun}: creates linked clones only from templates`, async () => {
         const {error} = await refused('refused', noun, 'clone', source, 'copy', '--linked')
         expect(error.hint).to.contain(`homelab proxmox ${noun} template`)
         await run(noun, 'stop', source)
@@ -65,7 +65,7 @@ for (const pveVersion of RELEASES) {
       expect(result.source.snapshot).to.equal('before')
     })
 
-    it('clones to another node from shared storage, and refuses what the server would', async () => {
+    it('clones to another node from shared storage, and refuses what the server would refuse', async () => {
       const away = await run('vm', 'clone', 'git', 'copy', '--target', 'pve1')
       expect(away.result, JSON.stringify(away.result)).to.deep.include({node: 'pve1'})
       await run('lxc', 'stop', 'dns')
@@ -86,7 +86,7 @@ for (const pveVersion of RELEASES) {
       await refused('not-found', 'vm', 'clone', 'gti', 'next')
     })
 
-    it('finds the best node itself, and keeps to the constraints of all new guests', async () => {
+    it('chooses the best node for a clone, with the same constraints as for new guests', async () => {
       const auto = await run('vm', 'clone', 'git', 'copy', '--target', 'auto', '--dry-run')
       expect(auto.result.node).to.be.oneOf(['pve1', 'pve2'])
       expect(auto.result.placement.node).to.equal(auto.result.node)
@@ -120,7 +120,7 @@ for (const pveVersion of RELEASES) {
       expect(sent().filter(({path}) => path.endsWith('/201/clone')).length).to.be.above(3)
     })
 
-    it('says which containers stay locked when the task of a clone does not start', async () => {
+    it('names the containers that stay locked if the clone task does not start', async () => {
       await run('lxc', 'stop', 'proxy')
       await cluster.simulator.faults.add({kind: 'worker-fail', type: 'vzclone'})
       const {exitCode, result} = await run('lxc', 'clone', 'proxy', 'copy', '--vmid', '300')
@@ -137,7 +137,7 @@ for (const pveVersion of RELEASES) {
         .andThen((plan) => plan.apply({deadline: Date.now() + 15_000, pollIntervalMs: 20}))
     }
 
-    it('finds its task when the answer is lost', async () => {
+    it('finds the clone task if the response is lost', async () => {
       await run('lxc', 'stop', 'dns')
       for (const [noun, source] of [
         ['vm', 'scratch'],
@@ -153,7 +153,7 @@ for (const pveVersion of RELEASES) {
       }
     })
 
-    it('plans, prints lines for qm and pct, and begins without waiting', async () => {
+    it('clone supports a dry run, native commands and --no-wait', async () => {
       const plan = await run('vm', 'clone', 'git', 'copy', '--target', 'pve1', '--dry-run')
       expect(plan.result).to.deep.include({dryRun: true, vmid: 104, node: 'pve1', linked: false})
       const native = await cluster.run([

@@ -92,7 +92,7 @@ for (const pveVersion of RELEASES) {
       expect((await run(['cloudinit', 'set', 'scratch', '--password-stdin'], {stdin: '\n'})).exitCode).to.equal(2)
     })
 
-    it('says what a running VM does not see yet, and makes its drive anew', async () => {
+    it('reports the changes that a running VM does not see yet, and regenerates its drive', async () => {
       await giveDrive()
       await restart()
       const set = await run(['cloudinit', 'set', 'db', '--user', 'admin'])
@@ -106,7 +106,7 @@ for (const pveVersion of RELEASES) {
       expect((await run(['cloudinit', 'show', 'db'])).result.pending).to.deep.equal([])
     })
 
-    it('makes no drive anew that is not there', async () => {
+    it('does not regenerate a missing cloud-init drive', async () => {
       const {exitCode, result} = await run(['cloudinit', 'regenerate', 'scratch'])
       expect(exitCode).to.equal(8)
       expect(result.error.hint).to.contain('ide2=STORAGE:cloudinit')

@@ -4,7 +4,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
-  describe(`the cluster as a whole, on ${pveVersion}`, () => {
+  describe(`cluster commands on ${pveVersion}`, () => {
     let cluster: TestCluster
 
     beforeEach(async () => {
@@ -17,7 +17,7 @@ for (const pveVersion of RELEASES) {
       return {exitCode, result: json()}
     }
 
-    it('says how it is, and what one more loss would mean', async () => {
+    it('cluster status reports the health, and the effect of losing one more node', async () => {
       const {exitCode, result} = await ask('status')
       expect(exitCode).to.equal(0)
       expect(result).to.deep.include({quorate: true, standalone: false, votes: {total: 3, online: 3, needed: 2}})
@@ -29,12 +29,12 @@ for (const pveVersion of RELEASES) {
       expect(after.result.remarks).to.include('losing one more node would end the quorum')
     })
 
-    it('fits onto a terminal', async () => {
+    it('cluster status fits in a terminal', async () => {
       const {stdout} = await cluster.run(['proxmox', 'cluster', 'status'], {terminalWidth: 80})
       expect(Math.max(...stdout.split('\n').map((line) => line.length))).to.be.at.most(80)
     })
 
-    it('lists everything there is', async () => {
+    it('lists all cluster resources', async () => {
       const {result} = await ask('resources')
       const ids = result.map(({id}: {id: string}) => id)
       expect(ids).to.include.members(['qemu/100', 'lxc/200', 'node/pve1', 'storage/pve1/local-lvm'])
@@ -42,7 +42,7 @@ for (const pveVersion of RELEASES) {
       expect(new Set(storages.result.map(({type}: {type: string}) => type))).to.deep.equal(new Set(['storage']))
     })
 
-    it('shows its log and its options', async () => {
+    it('shows the cluster log and options', async () => {
       await cluster.run(['proxmox', 'vm', 'rename', 'scratch', 'scratch2', '--json'])
       await cluster.run(['proxmox', 'api', 'put', '/cluster/options', '-d', 'keyboard=de', '--json'])
       expect((await ask('options')).result).to.include({keyboard: 'de'})
@@ -51,8 +51,8 @@ for (const pveVersion of RELEASES) {
   })
 }
 
-describe('a server that stands alone', () => {
-  it('is told to be one', async () => {
+describe('a standalone node', () => {
+  it('a standalone node is reported as such', async () => {
     const cluster = await startCluster({fixture: 'empty'})
     try {
       const {json} = await cluster.run(['proxmox', 'cluster', 'status', '--json'])

@@ -35,7 +35,7 @@ for (const pveVersion of RELEASES) {
       fs.readdirSync(folder).filter((name) => name.startsWith('homelab-') && !name.startsWith('homelab-test-'))
 
     describe('edit', () => {
-      it('calls the file by the VMID: names come from the server', async () => {
+      it("the editor's file is named after the VMID, because guest names are untrusted", async () => {
         const seen = path.join(folder, 'seen')
         await run(['vm', 'config', 'edit', 'scratch'], editor(`basename "$1" > '${seen}'`))
         expect(fs.readFileSync(seen, 'utf8')).to.match(/^qemu-\d+\.conf\n$/)
@@ -45,7 +45,7 @@ for (const pveVersion of RELEASES) {
         ['vm', 'scratch'],
         ['lxc', 'playground'],
       ] as const) {
-        it(`${noun}: sends what is different, and nothing else`, async () => {
+        it(`${noun}: sends only the changed keys`, async () => {
           await run([noun, 'config', 'set', name, 'description=one', 'onboot=yes'])
           const env = editor(
             `cp "$1" "${folder}/seen"; ls -l "$1" > "${folder}/mode"; sed -i -e 's/^cores: .*/cores: 3/' -e '/^onboot:/d' -e 's/^description: .*/description:\\n  two\\n  lines/' "$1"`,
@@ -63,7 +63,7 @@ for (const pveVersion of RELEASES) {
         })
       }
 
-      it('does nothing when the text stays, or means the same', async () => {
+      it('does nothing if the edited text is unchanged or equivalent', async () => {
         const {result} = await run(['vm', 'config', 'edit', 'scratch'], editor('true'))
         expect(result).to.include({changed: false})
         expect((await run(['vm', 'config', 'edit', 'scratch'], editor('echo "# note" >> "$1"'))).result).to.include({
@@ -81,7 +81,7 @@ for (const pveVersion of RELEASES) {
         expect((await run([...edit, '--allow-duplicate'], env)).result.changed).to.equal(true)
       })
 
-      it('does nothing when the editor fails or is not there', async () => {
+      it('does nothing if the editor fails or is missing', async () => {
         const failed = await run(['vm', 'config', 'edit', 'scratch', '--yes'], editor('echo cores: 9 > "$1"; exit 3'))
         expect(failed.exitCode).to.equal(8)
         expect(failed.result.error.message).to.contain('exited with code 3')
@@ -93,7 +93,7 @@ for (const pveVersion of RELEASES) {
         expect(writes()).to.deep.equal([])
       })
 
-      it('shows the difference, asks, and keeps the text when nobody can answer', async () => {
+      it('shows the difference and asks, and keeps the edited text without a terminal', async () => {
         const {exitCode, result, stderr} = await run(
           ['vm', 'config', 'edit', 'scratch'],
           editor(`sed -i 's/^cores: .*/cores: 3/' "$1"`),
@@ -131,7 +131,7 @@ for (const pveVersion of RELEASES) {
         expect(guests.get(103)!.config['cores']).to.equal(1)
       })
 
-      it('never sends a password that it does not know', async () => {
+      it('never sends the placeholder of a hidden password', async () => {
         await cluster.run(['proxmox', 'vm', 'cloudinit', 'set', 'scratch', '--password-stdin'], {stdin: 'Sesame1\n'})
         const before = cluster.simulator.world.store.of('guests').get(103)!.config['cipassword']
         await run(['vm', 'config', 'edit', 'scratch', '--yes'], editor(`sed -i 's/^cores: .*/cores: 3/' "$1"`))
@@ -141,7 +141,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('diff', () => {
-      it('compares two guests without what always differs', async () => {
+      it('compares two guests without the keys that always differ', async () => {
         const differ = await run(['vm', 'config', 'diff', 'db', 'scratch'])
         expect(differ.exitCode).to.equal(1)
         expect(differ.result).to.include({same: false})

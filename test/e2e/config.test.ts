@@ -33,7 +33,7 @@ for (const pveVersion of RELEASES) {
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
     describe('show', () => {
-      it('shows flags, numbers and texts as what they are, for both kinds of guests', async () => {
+      it('shows booleans, numbers and strings with their types, for VMs and containers', async () => {
         const vm = (await run(['vm', 'config', 'show', 'db'])).result
         expect(vm).to.include({name: 'db', type: 'qemu'})
         expect(vm.config).to.include({onboot: true, agent: '1'})
@@ -45,7 +45,7 @@ for (const pveVersion of RELEASES) {
         expect((await run(['ct', 'config', 'show', 'dns'])).result).to.deep.equal(container)
       })
 
-      it('is shown so beside what the guest is doing, too, and without its secrets', async () => {
+      it("the guest's details include its typed configuration, without secrets", async () => {
         const guests = cluster.simulator.world.store.of('guests')
         const {vmid, config} = guestCalled('db')
         guests.update(vmid, {config: {...config, cipassword: '$5$abc$def'}})
@@ -57,7 +57,7 @@ for (const pveVersion of RELEASES) {
         expect((await cluster.run(['proxmox', 'vm', 'show', 'db'])).stdout).to.match(/^VMID +100\n[^]*^onboot +yes$/m)
       })
 
-      it('is a table of keys and values for people', async () => {
+      it('config show prints a table of keys and values', async () => {
         const {stdout} = await cluster.run(['proxmox', 'vm', 'config', 'show', 'db'])
         expect(stdout)
           .to.match(/^KEY +VALUE\n/)
@@ -75,7 +75,7 @@ for (const pveVersion of RELEASES) {
         expect(chosen).to.match(/^order=scsi0$/m)
       })
 
-      it('tells apart what is now, what will be, and what was at a snapshot', async () => {
+      it('distinguishes current, pending and snapshot values', async () => {
         const before = (await run(['vm', 'config', 'show', 'db'])).result.config.cores
         await run([
           'api',
@@ -103,7 +103,7 @@ for (const pveVersion of RELEASES) {
         ['vm', 'scratch', 'name'],
         ['lxc', 'playground', 'hostname'],
       ] as const) {
-        it(`${noun}: sets and deletes, says what is different, and does nothing twice`, async () => {
+        it(`${noun}: sets and deletes keys, reports the changes, and is idempotent`, async () => {
           const first = await run([noun, 'config', 'set', name, 'onboot=yes', 'description=one=two', 'cores=3'])
           expect(first.exitCode).to.equal(0)
           expect(first.result).to.include({name, changed: true})
@@ -131,7 +131,7 @@ for (const pveVersion of RELEASES) {
         expect(missing.exitCode).to.equal(2)
       })
 
-      it('says what waits for a restart, and gives it up again', async () => {
+      it('reports changes that are pending until a restart, and reverts them', async () => {
         const {result} = await run(['vm', 'config', 'set', 'db', 'cores=7', 'onboot=no'])
         expect(result).to.include({changed: true})
         expect(result.pendingRestart).to.deep.equal(['cores'])
@@ -197,14 +197,14 @@ for (const pveVersion of RELEASES) {
         })
       }
 
-      it('passes on what the server refuses, by its field', async () => {
+      it("reports the server's validation errors by field", async () => {
         const {exitCode, result} = await run(['vm', 'config', 'set', 'scratch', 'bios=coreboot'])
         expect(exitCode).to.equal(2)
         expect(result.error.message).to.contain('bios')
       })
     })
 
-    it('lets one of two changes at once win; the other exits 6, says what changed, and loses nothing', async () => {
+    it('one of two concurrent changes wins, and the other exits with 6, reports the change and loses nothing', async () => {
       const before = guestCalled('db').config
       let writers = 0
       let release!: () => void
@@ -266,7 +266,7 @@ for (const pveVersion of RELEASES) {
       expect(result.error.code).to.equal('locked')
     })
 
-    it('finds out whether it was done when the answer got lost', async () => {
+    it('checks whether a change was applied if the response is lost', async () => {
       cluster.meddle = ({method}) => (method === 'PUT' ? {drop: 'after'} : undefined)
       const done = await run(['vm', 'config', 'set', 'scratch', 'cores=5'])
       expect(done.exitCode).to.equal(0)

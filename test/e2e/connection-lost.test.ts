@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
-describe('a connection that is lost in the middle of a wait', () => {
+describe('a connection that is lost during a wait', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
@@ -19,7 +19,7 @@ describe('a connection that is lost in the middle of a wait', () => {
   }
   const reported = (stderr: string) => stderr.split('\n').filter((line) => line.startsWith('connection '))
 
-  it('is told of once, and that it is back', async () => {
+  it('a lost connection is reported once, and so is its return', async () => {
     dropFirst('/tasks/', 9)
     const {exitCode, stderr} = await cluster.run(['proxmox', 'vm', 'clone', 'scratch', 'copy', ...QUICK])
     expect(exitCode, stderr).to.equal(0)
@@ -28,7 +28,7 @@ describe('a connection that is lost in the middle of a wait', () => {
     expect(others).to.deep.equal(['connection restored'])
   })
 
-  it('is told of once for several waits, and not under --quiet', async () => {
+  it('a lost connection is reported once for several waits, and not with --quiet', async () => {
     const stop = ['proxmox', 'lxc', 'shutdown', 'dns', 'proxy', '--no-order', ...QUICK]
     dropFirst('/tasks/', 18)
     const {stderr} = await cluster.run(stop)
@@ -39,7 +39,7 @@ describe('a connection that is lost in the middle of a wait', () => {
     expect(quiet.stderr).to.equal('')
   })
 
-  it('is told of on a terminal, too, and where a guest is waited for', async () => {
+  it('a lost connection is reported on a terminal, and while waiting for a guest', async () => {
     dropFirst('/status/current', 6)
     const wait = ['proxmox', 'vm', 'wait', 'db', '--for', 'running', ...QUICK]
     const {exitCode, stderr} = await cluster.run(wait, {terminalWidth: 120})
@@ -47,13 +47,13 @@ describe('a connection that is lost in the middle of a wait', () => {
     expect(stderr).to.contain('connection lost, reconnecting: ').and.to.contain('connection restored')
   })
 
-  it('is told of already while the server is silent', async () => {
+  it('an unresponsive server is reported before the connection times out', async () => {
     const {exitCode, stderr} = await cluster.run(['proxmox', 'vm', 'list'], {runtime: {sleep: () => Promise.resolve()}})
     expect(exitCode, stderr).to.equal(0)
     expect(stderr).to.contain('no response from the server for 10 seconds, still waiting')
   })
 
-  it('ends with the timeout when it does not come back', async () => {
+  it('a wait times out if the connection does not return', async () => {
     dropFirst('/tasks/', 1000)
     const clone = ['proxmox', 'vm', 'clone', 'scratch', 'copy', '--timeout', '3s', ...QUICK]
     const {exitCode, stderr} = await cluster.run(clone)

@@ -52,7 +52,7 @@ describe('consoles on a real terminal', () => {
     expect(await session!.sees('root@dns:~# ')).not.to.contain('hunter2')
   }
 
-  it('take keys and sizes to a container and are left as they were', async () => {
+  it('a console passes keys and sizes to a container, and restores the terminal', async () => {
     const pipe = path.join(folder, 'resize')
     expect(spawnSync('mkfifo', [pipe]).status).to.equal(0)
     const tty = open('proxmox lxc console dns', {before: `(read go < ${pipe}; stty rows 41 cols 121 < /dev/tty) &`})
@@ -80,7 +80,7 @@ describe('consoles on a real terminal', () => {
     await tty.sees('SAME\r\n')
   })
 
-  it('come back to where they were left, with another key to leave', async () => {
+  it('a console reattaches to its session, and accepts another escape key', async () => {
     open('proxmox lxc console 200')
     await logIn()
     session!.type(LEAVE)
@@ -95,7 +95,7 @@ describe('consoles on a real terminal', () => {
     await endsWith(0)
   })
 
-  it('end with the shell of a node', async () => {
+  it('a node console ends with its shell', async () => {
     const env = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password'}
     const tty = open('proxmox node console pve2', {env})
     await tty.sees('root@pve2:~# ')
@@ -105,7 +105,7 @@ describe('consoles on a real terminal', () => {
     await endsWith(0)
   })
 
-  it('give the terminal back when the connection breaks', async () => {
+  it('a console restores the terminal when the connection breaks', async () => {
     open('proxmox lxc console dns')
     await logIn()
     await cluster.simulator.powerOff('pve1')
@@ -113,7 +113,7 @@ describe('consoles on a real terminal', () => {
     await endsWith(3)
   })
 
-  it('give the terminal back when they are told to stop', async () => {
+  it('a console restores the terminal when it is terminated', async () => {
     open('proxmox lxc console dns')
     await logIn()
     process.kill(Number(fs.readFileSync(path.join(folder, 'pid'), 'utf8')), 'SIGTERM')

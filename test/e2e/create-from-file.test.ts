@@ -33,7 +33,7 @@ for (const [noun, source] of [
     }
     const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
 
-    it('checks all of them before the first is created', async () => {
+    it('validates all guests before it creates the first', async () => {
       for (const [documents, code, text] of [
         [[guest('one'), guest('two', 'pool: nowhere')], 5, 'two: '],
         [[guest('one'), guest('two', 'tags: a!b')], 2, 'invalid value for tags in '],
@@ -50,7 +50,7 @@ for (const [noun, source] of [
       }
     })
 
-    it('shows all of them, each with a VMID of its own', async () => {
+    it('a dry run shows all guests, each with its own VMID', async () => {
       const {exitCode, result} = await create([guest('one', 'node: auto'), guest('two')], '--dry-run')
       expect(exitCode, JSON.stringify(result)).to.equal(0)
       expect(result.results.map(({name, vmid}: {name: string; vmid: number}) => [name, vmid])).to.deep.equal([
@@ -60,7 +60,7 @@ for (const [noun, source] of [
       expect(onlyGets()).to.equal(true)
     })
 
-    it('makes each guest once, however often the file is applied', async () => {
+    it('creates each guest once, however often the file is applied', async () => {
       const documents = [guest('one'), guest('two')]
       const first = await create([documents[0]!, `- {${guest('two').replaceAll('\n', ', ')}}`])
       expect(first.exitCode, JSON.stringify(first.result)).to.equal(0)
@@ -87,7 +87,7 @@ for (const [noun, source] of [
       expect(onlyGets()).to.equal(true)
     })
 
-    it('ends with 9 when some could not be made', async () => {
+    it('exits with 9 if some guests could not be created', async () => {
       await cluster.simulator.faults.add({
         kind: 'task-fail',
         type: noun === 'vm' ? 'qmcreate' : 'vzcreate',
@@ -98,7 +98,7 @@ for (const [noun, source] of [
       expect(result.summary).to.deep.equal({ok: 1, failed: 1})
     })
 
-    it('takes flags for all of them, but no name, VMID or --no-wait', async () => {
+    it('applies flags to all guests, but rejects a name, a VMID and --no-wait', async () => {
       const documents = [guest('seven'), guest('eight')]
       const {result} = await create(documents, '--memory', '1GiB', '--dry-run')
       expect(

@@ -6,7 +6,7 @@ describe('deleting at a terminal', () => {
   const {cluster, open} = useTerminal()
   const deletions = () => cluster().requests.filter(({method}) => method === 'DELETE').length
 
-  it('wants the name of one guest to be typed', async () => {
+  it('deleting one guest requires typing its name', async () => {
     const wrong = open('proxmox vm delete scratch')
     await wrong.sees('scsi0: nas:103/vm-103-disk-0.qcow2, 8 GiB')
     await wrong.sees('Type scratch to confirm:')
@@ -23,7 +23,7 @@ describe('deleting at a terminal', () => {
     expect(deletions()).to.equal(1)
   })
 
-  it('wants the number of several to be typed', async () => {
+  it('deleting several guests requires typing their number', async () => {
     const both = open('proxmox lxc delete dns proxy --force')
     await both.sees('Type 2 to confirm:')
     both.type('2\r')

@@ -24,7 +24,7 @@ for (const pveVersion of RELEASES) {
     }
     const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
 
-    it('refuses a protected, a locked, a running and a replicated one before anything is sent', async () => {
+    it('refuses a protected, locked, running or replicated guest before any request', async () => {
       option(103, {protection: 1})
       const guarded = await run('vm', 'delete', 'scratch', '--yes', '--force')
       expect(guarded.exitCode).to.equal(8)
@@ -55,7 +55,7 @@ for (const pveVersion of RELEASES) {
       expect((await run('api', 'get', '/cluster/ha/resources')).result).to.deep.equal([])
     })
 
-    it('names the linked clones of a template that is to go', async () => {
+    it('names the linked clones of a template that would be deleted', async () => {
       const made = (await run('vm', 'create', 'thin', 'ubuntu-22.04', '--linked')).result
       cluster.requests.length = 0
       const {exitCode, result} = await run('vm', 'delete', 'ubuntu-22.04', '--yes')
@@ -67,7 +67,7 @@ for (const pveVersion of RELEASES) {
       expect((await run('vm', 'delete', 'ubuntu-22.04', '--yes')).exitCode).to.equal(0)
     })
 
-    it('plans with the disks and jobs that would go', async () => {
+    it('a dry run lists the disks and jobs that would be deleted', async () => {
       await run(
         'api',
         'post',
@@ -93,7 +93,7 @@ for (const pveVersion of RELEASES) {
       expect(text.stderr).to.equal('')
     })
 
-    it('takes disks along that no configuration names, when asked to', async () => {
+    it('deletes unreferenced disks on request', async () => {
       await run(
         'api',
         'post',
@@ -108,7 +108,7 @@ for (const pveVersion of RELEASES) {
       expect(JSON.stringify([...stores().of('volumes').keys()])).not.to.contain('vm-103-')
     })
 
-    it('deletes the others of several, and asks without a terminal for --yes', async () => {
+    it('deletes the remaining guests if one fails, and requires --yes without a terminal', async () => {
       option(202, {protection: 1})
       expect(await run('lxc', 'delete', 'dns', 'playground', '--force')).to.include({exitCode: 2})
       const {exitCode, result} = await run('lxc', 'delete', 'dns', 'playground', '--force', '--yes')

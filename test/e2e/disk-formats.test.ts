@@ -19,7 +19,7 @@ describe('disks on file storages', () => {
     ['a clone of a template on LVM', ['vm', 'create', 'two', 'debian-12', '--disk', '1GiB', '--user', 'admin']],
     ['a clone of a guest', ['vm', 'clone', 'db', 'three']],
   ] as const) {
-    it(`have snapshots: ${what}`, async () => {
+    it(`disks on file storages support snapshots: ${what}`, async () => {
       const {vmid} = await done(...argv, '--storage', 'nas')
       const disks = Object.entries(config(vmid)).filter(([key]) => /^(?:efidisk|scsi)\d+$/.test(key))
       for (const [key, value] of disks) expect(value, key).to.match(/^nas:.*\.qcow2,/)
@@ -27,7 +27,7 @@ describe('disks on file storages', () => {
     })
   }
 
-  it('have snapshots after a move, and the format that somebody names', async () => {
+  it('a moved disk supports snapshots, and gets the requested format', async () => {
     await done('vm', 'disk', 'add', 'scratch', 'nas:1GiB')
     await done('vm', 'disk', 'move', 'db', 'scsi0', 'nas')
     expect(config(103)['scsi1']).to.match(/\.qcow2,/)

@@ -22,7 +22,7 @@ describe('disks', () => {
     for (const storage of DISK_STORAGES) {
       const other = DISK_STORAGES[(DISK_STORAGES.indexOf(storage) + 1) % 3]!
 
-      it(`${pveVersion}, ${storage}: a VM's disk comes, grows, moves, changes hands and goes`, async () => {
+      it(`${pveVersion}, ${storage}: a VM disk is added, resized, moved, reassigned and removed`, async () => {
         await open(storage, pveVersion)
         const added = await done('vm', 'disk', 'add', 'web', `${storage}:2GiB,ssd,discard`)
         expect(added).to.include({key: 'scsi1', changed: true, action: 'add'})
@@ -67,7 +67,7 @@ describe('disks', () => {
         expect(volumes(100)).to.have.length(1)
       })
 
-      it(`${pveVersion}, ${storage}: a container's mount point does the same`, async () => {
+      it(`${pveVersion}, ${storage}: a mount point is added, resized, moved, reassigned and removed`, async () => {
         await open(storage, pveVersion)
         const added = await done('lxc', 'disk', 'add', 'dns', `${storage}:2GiB,backup`, '--mount', '/data')
         expect(added).to.include({key: 'mp0', changed: true})
@@ -99,7 +99,7 @@ describe('disks', () => {
     }
   }
 
-  it('adds to a running guest at once where the bus allows it, and says where it does not', async () => {
+  it('hot-plugs a disk if the bus allows it, and reports otherwise', async () => {
     await open('thin')
     expect(await done('vm', 'disk', 'add', 'db', 'thin:1GiB')).not.to.have.property('restartNeeded')
     const waiting = await done('vm', 'disk', 'add', 'db', 'thin:1GiB', '--bus', 'sata')
@@ -132,7 +132,7 @@ describe('disks', () => {
     )
   })
 
-  it('refuses before anything is sent, and says what to do instead', async () => {
+  it('refuses invalid disk changes before any request, and suggests a fix', async () => {
     await open('thin')
     const shrink = await refused(2, 'vm', 'disk', 'resize', 'web', 'scsi0', '4GiB')
     expect(shrink.message).to.contain('cannot shrink')
@@ -163,7 +163,7 @@ describe('disks', () => {
     await refused(2, 'vm', 'disk', 'remove', 'web', 'scsi0')
   })
 
-  it('lets a thin storage promise more than it has when told to', async () => {
+  it('overprovisions a thin storage on request', async () => {
     await open('thin')
     const added = await done('vm', 'disk', 'add', 'web', 'thin:900GiB', '--overcommit')
     expect(added.disk.sizeBytes).to.equal(900 * GIB)
@@ -216,7 +216,7 @@ describe('disks', () => {
     }
   })
 
-  it('follows a guest that moved to another node between looking and acting', async () => {
+  it('follows a guest that migrates between the check and the change', async () => {
     await open('files')
     const guests = cluster.simulator.world.store.of('guests')
     cluster.meddle = ({method, path}) => {
@@ -242,7 +242,7 @@ describe('disks', () => {
     expect(Object.keys(config(100)).filter((key) => /^scsi\d+$/.test(key))).to.deep.equal(['scsi0', 'scsi1'])
   })
 
-  it('plans without a change, with the line for a shell', async () => {
+  it('a dry run changes nothing, and prints the native command', async () => {
     await open('tank')
     for (const [argv, command] of [
       [['vm', 'disk', 'add', 'web', 'tank:4GiB,ssd'], 'qm set 100 --scsi1 tank:4,ssd=1'],
@@ -260,7 +260,7 @@ describe('disks', () => {
     }
   })
 
-  it('gives the UPID without waiting, and speaks to people', async () => {
+  it('disk commands print the UPID with --no-wait, and a sentence otherwise', async () => {
     await open('thin')
     const started = await done('vm', 'disk', 'move', 'web', 'scsi0', 'tank', '--no-wait')
     expect(started.upid).to.match(/^UPID:pve1:/)
@@ -270,7 +270,7 @@ describe('disks', () => {
     expect(stdout).to.contain('grow the partition and the file system')
   })
 
-  it('shows on a terminal how far a move is', async () => {
+  it('a disk move shows its progress on a terminal', async () => {
     cluster = await startCluster({fixture: storageFixture('thin'), speed: 4})
     const {exitCode, stderr} = await cluster.run(
       ['proxmox', 'vm', 'disk', 'move', 'db', 'scsi0', 'tank', '--poll-interval', '50ms'],
@@ -280,7 +280,7 @@ describe('disks', () => {
     expect(stderr).to.match(/move scsi0 of db \(VM 101\).* \d+%/)
   })
 
-  it('lists what it may see, and leaves open what it may not', async () => {
+  it('lists the visible disks, and marks the others as unknown', async () => {
     await open('thin')
     await done('vm', 'disk', 'detach', 'web', 'scsi0')
     cluster.meddle = ({path}) =>

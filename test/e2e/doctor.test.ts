@@ -44,7 +44,7 @@ describe('doctor', () => {
   const seen = (findings: readonly Finding[]) =>
     findings.map(({check, severity, subject}) => `${severity} ${check}: ${subject}`)
 
-  it('prints commands that fix what it finds', async () => {
+  it('doctor prints commands that fix its findings', async () => {
     const {simulator} = cluster
     await run(['proxmox', 'snapshot', 'create', 'git', 'before-upgrade'])
     // Otherwise the backup job that it creates would begin in between: at 02:00.
@@ -91,7 +91,7 @@ describe('doctor', () => {
     expect(findings[1]?.fix).to.equal("ssh -t root@127.0.0.1 'qm unlock 100'")
   })
 
-  it('reports what it may not check, and the permissions for it', async () => {
+  it('doctor reports the checks that it may not run, and their privileges', async () => {
     const separated = {
       HOMELAB_TOKEN_ID: 'automation@pve!separated',
       HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000003',
@@ -135,7 +135,7 @@ describe('doctor', () => {
     expect([exitCode, findings.map(({message}) => message)]).to.deep.equal([10, ['not checked on pve2']])
   })
 
-  it('gives no all-clear for guests that the login cannot see', async () => {
+  it('doctor does not report ok for guests that the login cannot see', async () => {
     const {exitCode, findings} = await examine(['--check', 'snapshots'], {
       HOMELAB_TOKEN_ID: 'automation@pve!separated',
       HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000003',
@@ -143,7 +143,7 @@ describe('doctor', () => {
     expect([exitCode, findings.at(-1)?.message]).to.deep.equal([10, 'not checked: missing permission'])
   })
 
-  it('has one finding without a connection', async () => {
+  it('doctor has one finding without a connection', async () => {
     const {exitCode, findings} = await examine([], {HOMELAB_ENDPOINTS: 'https://127.0.0.1:1'})
     expect(seen(findings)).to.deep.equal(['error connection: server'])
     expect(exitCode).to.equal(10)

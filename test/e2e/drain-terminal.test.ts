@@ -5,7 +5,7 @@ import {useTerminal} from '../helpers/terminal.js'
 describe('draining at a terminal', () => {
   const {cluster, open} = useTerminal()
 
-  it('shows the plan and asks, then what is under way, and leaves one line', async () => {
+  it('drain shows the plan, asks, shows the progress and ends with one line', async () => {
     const no = open('proxmox node drain pve2')
     await no.sees('git (VM 101): pve2 -> pve1, online')
     await no.sees('Drain pve2?')

@@ -60,7 +60,7 @@ for (const pveVersion of NEWEST) {
     const migrations = () =>
       cluster.requests.filter(({method, path: to}) => method === 'POST' && to.endsWith('/migrate')).length
 
-    it('plans without touching anything, moves VMs and containers, and brings them home', async () => {
+    it('a drain has a dry run, migrates VMs and containers, and returns them', async () => {
       const before = await where()
       const plan = await node('drain', 'pve2', '--dry-run')
       expect(plan.exitCode).to.equal(0)
@@ -87,7 +87,7 @@ for (const pveVersion of NEWEST) {
       expect((await node('return', 'pve2')).json()).to.include({changed: false, complete: true})
     })
 
-    it('brings all home to a node that was fuller than guests may make it', async () => {
+    it('all guests return to a node that was above its load limit', async () => {
       const nodes = cluster.simulator.world.store.of('nodes')
       // Of 5 GiB the guests that run there take all, and the node itself needs some.
       nodes.update('pve2', {memoryBytes: 5 * 1024 ** 3, baseMemoryBytes: 1024 ** 3})
@@ -101,7 +101,7 @@ for (const pveVersion of NEWEST) {
       expect(await where()).to.deep.equal(before)
     })
 
-    it('moves guests that are stopped when told to, names those that cannot, and goes on so', async () => {
+    it('a drain migrates stopped guests on request, lists those that cannot move, and continues', async () => {
       await cluster.run(['proxmox', 'vm', 'stop', '101', '--yes'])
       const before = await where()
       expect((await node('drain', 'pve2', '--dry-run')).json().moves.map(({vmid}: Row) => vmid)).to.deep.equal([201])
@@ -143,7 +143,7 @@ for (const pveVersion of NEWEST) {
       expect((await node('return', 'pve2')).json()).to.include({changed: false, complete: true})
     })
 
-    it('names what cannot move before anything does, and shuts it down only when told to', async () => {
+    it('a drain lists the guests that cannot move before it starts, and shuts them down only on request', async () => {
       const before = await where()
       const refused = await node('drain', 'pve1', '--yes')
       expect(refused.exitCode).to.equal(8)
@@ -160,7 +160,7 @@ for (const pveVersion of NEWEST) {
       expect(await where()).to.deep.equal(before)
     })
 
-    it('saves a plan, and carries out that one or none', async () => {
+    it('a saved drain plan is applied exactly or not at all', async () => {
       const file = path.join(folder, 'plan.json')
       expect((await node('drain', 'pve2', '--dry-run', '--plan', file)).exitCode).to.equal(0)
       expect((await node('drain', 'pve3', '--plan', file, '--yes')).exitCode).to.equal(8)
@@ -176,7 +176,7 @@ for (const pveVersion of NEWEST) {
       expect((await node('drain', 'pve2', '--plan', folder, '--yes')).exitCode).to.equal(2)
     })
 
-    it('stops with exit 8 when quorum is lost in the middle, and goes on from there', async () => {
+    it('a drain exits with 8 if the quorum is lost, and can be resumed', async () => {
       cluster.meddle = ({method, path: to}) => {
         if (method !== 'POST' || !to.endsWith('/migrate')) return
         cluster.meddle = undefined
@@ -194,7 +194,7 @@ for (const pveVersion of NEWEST) {
 
     // One release is enough: it takes as long as a ring of nodes that closes again.
     if (pveVersion === '9.2')
-      it('stops when a target dies under a move: exit 8 or 12, and says where to go from there', async () => {
+      it('a drain stops with exit code 8 or 12 if a target node dies, and prints the next step', async () => {
         const [{to}] = (await node('drain', 'pve2', '--dry-run')).json().moves
         cluster.meddle = ({method, path: requested}) => {
           if (method !== 'POST' || !requested.endsWith('/migrate')) return
@@ -209,7 +209,7 @@ for (const pveVersion of NEWEST) {
         expect(stopped.json().error.hint).to.contain('node return pve2')
       })
 
-    it('stops where somebody else moves a guest in the middle', async () => {
+    it('a drain stops if someone else migrates a guest meanwhile', async () => {
       const [, second] = (await node('drain', 'pve2', '--dry-run')).json().moves
       const other = second.to === 'pve1' ? 'pve3' : 'pve1'
       const sent = migrations()
@@ -227,7 +227,7 @@ for (const pveVersion of NEWEST) {
   })
 }
 
-describe('draining a server that stands alone', () => {
+describe('draining a standalone node', () => {
   let cluster: TestCluster
 
   before(async () => {
@@ -235,7 +235,7 @@ describe('draining a server that stands alone', () => {
   })
   after(() => cluster.stop())
 
-  it('says that there is no other node, and that there is nothing to bring home', async () => {
+  it('reports that there is no other node, and no guest to return', async () => {
     const refused = await cluster.run(['proxmox', 'node', 'drain', '--json'])
     expect(refused.exitCode).to.equal(8)
     expect(refused.json().error.message).to.contain('pve1 is the only node')

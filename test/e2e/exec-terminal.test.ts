@@ -50,19 +50,19 @@ describe('exec on a real terminal', () => {
     await terminal.sees('from the guest\r\nEXIT=41\r\n')
   })
 
-  it('passes every byte on unharmed through a pipe', async () => {
+  it('exec passes every byte unchanged through a pipe', async () => {
     const terminal = type(`{ homelab vm exec db -- cat ${folder}/bytes; echo "EXIT=$?" >&2; } | sha256sum`)
     await terminal.sees('EXIT=0')
     await terminal.sees(ALL_OF_THEM)
   })
 
-  it('hands a piped stdin on, and not the terminal', async () => {
+  it('exec forwards piped stdin, but not the terminal', async () => {
     const terminal = type(`homelab vm exec db -- cat < bytes | sha256sum; homelab vm exec db -- cat; echo "EXIT=$?"`)
     await terminal.sees(ALL_OF_THEM)
     await terminal.sees('EXIT=0')
   })
 
-  it('stops waiting on Ctrl-C, and says that the command goes on', async () => {
+  it('exec stops waiting on Ctrl-C, and reports that the command keeps running', async () => {
     cluster.requests.length = 0
     const terminal = type(`trap : INT; homelab vm exec db -- sleep 20; echo "EXIT=$?"`)
     while (!cluster.requests.some((sent) => sent.path.includes('exec-status'))) {
@@ -74,7 +74,7 @@ describe('exec on a real terminal', () => {
     await terminal.sees('EXIT=130')
   })
 
-  it('gives a command in a container the terminal, and passes bytes on where there is none', async () => {
+  it('exec gives a container command the terminal, and passes raw bytes without one', async () => {
     const terminal = type(
       `homelab lxc exec dns -- sh -c 'test -t 0 && test -t 1 && echo a terminal; exit 5'; echo "EXIT=$?"; homelab lxc exec dns -- cat ${folder}/bytes | sha256sum`,
     )

@@ -45,12 +45,12 @@ for (const pveVersion of RELEASES) {
       world.store.of('guests').update(100, {behaviour: {agent: {exec: answers}}})
     }
 
-    it('passes the output and the exit code on', async () => {
+    it('vm exec returns the output and the exit code', async () => {
       const done = await cluster.run([...exec, 'db', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41'])
       expect(done).to.include({stdout: 'out\n', stderr: 'err\n', exitCode: 41})
     })
 
-    it('passes every byte on unharmed, from stdin to stdout and stderr', async () => {
+    it('vm exec passes every byte unchanged from stdin to stdout and stderr', async () => {
       const {runtime, stdout, stderr} = collect()
       const done = await cluster.run(
         [...exec, 'db', '--shell', '--', 'f=$(mktemp); cat >$f; cat $f; cat $f >&2; rm $f'],
@@ -61,7 +61,7 @@ for (const pveVersion of RELEASES) {
       expect(stderr().equals(EVERY_BYTE)).to.equal(true)
     })
 
-    it('hands any argument on as it is', async () => {
+    it('vm exec passes every argument unchanged', async () => {
       const words = ['', ' ', "it's", '"', '$HOME', '`id`', '\n', '\\', '%s', '-n', '--json', 'é', '—✓', '😀', 'a;b|c']
       const show = ['sh', '-c', String.raw`for word do printf '%s\0' "$word"; done`, 'show']
       const {runtime, stdout} = collect()
@@ -70,7 +70,7 @@ for (const pveVersion of RELEASES) {
       expect(stdout().toString()).to.equal(words.map((word) => `${word}\0`).join(''))
     })
 
-    it('needs no shell for plain words, and has one on request', async () => {
+    it('vm exec uses a shell only on request', async () => {
       expect(await cluster.run([...exec, 'db', '--', 'echo', '$((1+1))'])).to.include({stdout: '$((1+1))\n'})
       expect(await cluster.run([...exec, 'db', '--shell', '--', 'echo $((1+1)) | cat'])).to.include({stdout: '2\n'})
     })
@@ -83,7 +83,7 @@ for (const pveVersion of RELEASES) {
       expect(Buffer.from(binary.json().stdoutBase64, 'base64').equals(EVERY_BYTE)).to.equal(true)
     })
 
-    it('tells a signal as a shell does', async () => {
+    it("vm exec reports a signal with a shell's exit code", async () => {
       const done = await cluster.run([...exec, 'db', '--json', '--', 'sh', '-c', 'kill -9 $$'])
       expect(done.exitCode).to.equal(137)
       expect(done.json()).to.include({signal: 9}).and.not.have.property('exitCode')
@@ -93,7 +93,7 @@ for (const pveVersion of RELEASES) {
       expect(await cluster.run([...exec, 'db', '--no-stdin', '--', 'cat'], {stdin: 'x'})).to.include({stdout: ''})
     })
 
-    it('says what it waits for when nobody ends stdin', async () => {
+    it('vm exec reports that it is waiting for the end of stdin', async () => {
       let end = (): void => {}
       const open = new Promise<void>((resolve) => {
         end = resolve
@@ -122,14 +122,14 @@ for (const pveVersion of RELEASES) {
       expect(cluster.requests.every(({method}) => method === 'GET')).to.equal(true)
     })
 
-    it('takes 64 KiB of any bytes', async () => {
+    it('vm exec accepts 64 KiB of binary input', async () => {
       const most = Buffer.alloc(65_536, 0xff)
       const {runtime, stdout} = collect()
       await cluster.run([...exec, 'db', '--', 'cat'], {stdin: most, runtime})
       expect(stdout().equals(most)).to.equal(true)
     })
 
-    it('says that a program is missing, and that none was named', async () => {
+    it('vm exec reports a missing program, and a missing command line', async () => {
       const missing = await cluster.run([...exec, 'db', '--json', '--', 'no-such-program'])
       expect(missing.exitCode).to.equal(127)
       expect(missing.json().error).to.include({
@@ -139,7 +139,7 @@ for (const pveVersion of RELEASES) {
       expect(await cluster.run([...exec, 'db'])).to.include({exitCode: 2})
     })
 
-    it('tells a VM that does not run from an agent that is not there', async () => {
+    it('vm exec distinguishes a stopped VM from a missing agent', async () => {
       const stopped = await cluster.run([...exec, 'scratch', '--json', '--', 'true'])
       expect(stopped.exitCode).to.equal(6)
       expect(stopped.json().error).to.nested.include({'details.reason': 'not-running'})
@@ -158,7 +158,7 @@ for (const pveVersion of RELEASES) {
       expect(json).to.include({stdoutTruncated: true})
     })
 
-    it('stops waiting, and says that the command goes on, with its process id', async () => {
+    it('vm exec times out with the process ID of the command that keeps running', async () => {
       program({sleep: {seconds: 3600}})
       const late = await cluster.run([...exec, 'db', '--json', '--timeout', '200ms', '--', 'sleep', '3600'])
       expect(late.exitCode).to.equal(124)
@@ -172,7 +172,7 @@ for (const pveVersion of RELEASES) {
       expect(stopped.stderr).to.match(/keeps running in the guest[^]*kill \d+/)
     })
 
-    it('asks again when a question is lost', async () => {
+    it('vm exec polls again after a lost request', async () => {
       program({make: {exitcode: 7}})
       let cut = 0
       cluster.meddle = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'before'} : undefined)
@@ -180,7 +180,7 @@ for (const pveVersion of RELEASES) {
       expect(cut).to.be.greaterThan(1)
     })
 
-    it('does not know how a command ended when the one answer that tells is lost', async () => {
+    it('vm exec reports an unknown outcome if the only response with the exit code is lost', async () => {
       program({make: {exitcode: 7}})
       let cut = 0
       cluster.meddle = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'after'} : undefined)
@@ -208,7 +208,7 @@ for (const pveVersion of RELEASES) {
     const exec = (args: readonly string[], options: RunOptions = {}) =>
       cluster.run(['proxmox', 'lxc', 'exec', ...args], {...options, env: {...ssh.env, ...options.env}})
 
-    it('goes over ssh to the node, and passes the output and the exit code on', async () => {
+    it('lxc exec connects to the node over SSH, and returns the output and the exit code', async () => {
       const done = await exec(['dns', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41'])
       expect(done).to.include({stdout: 'out\n', stderr: 'err\n', exitCode: 41})
       const [call] = ssh.calls()
@@ -216,7 +216,7 @@ for (const pveVersion of RELEASES) {
       expect(ssh.pctCalls()).to.deep.equal([['exec', '200', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41']])
     })
 
-    it('passes every byte and every argument on unharmed', async () => {
+    it('lxc exec passes every byte and argument unchanged', async () => {
       const bytes = collect()
       await exec(['dns', '--', 'cat'], {stdin: EVERY_BYTE, runtime: bytes.runtime})
       expect(bytes.stdout().equals(EVERY_BYTE)).to.equal(true)
@@ -266,12 +266,12 @@ for (const pveVersion of RELEASES) {
       fs.rmSync(configDir, {recursive: true, maxRetries: 10})
     })
 
-    it('never switches the check of host keys off', async () => {
+    it('lxc exec never disables host key checking', async () => {
       await exec(['dns', '--', 'true'])
       expect(ssh.calls().flat().join(' ')).to.not.match(/StrictHostKeyChecking|UserKnownHostsFile/i)
     })
 
-    it('is unreachable where ssh fails, and explains it', async () => {
+    it('lxc exec explains a failed SSH connection as unreachable', async () => {
       const done = await exec(['dns', '--json', '--', 'sh', '-c', 'echo Connection refused >&2; exit 255'])
       expect(done.exitCode).to.equal(3)
       expect(done.json().error).to.include({code: 'unreachable'})
@@ -279,7 +279,7 @@ for (const pveVersion of RELEASES) {
       expect(done.json().error.hint).to.contain('identityFile')
     })
 
-    it('says that ssh is missing, and that a container does not run, before anything is tried', async () => {
+    it('lxc exec reports a missing ssh program and a stopped container in advance', async () => {
       const none = await exec(['dns', '--json', '--', 'true'], {env: {...ALLOW_SSH, PATH: '/nonexistent'}})
       expect(none.json().error).to.include({code: 'not-supported', exitCode: 8})
       const stopped = await exec(['playground', '--json', '--', 'true'])

@@ -64,7 +64,7 @@ describe('exit codes', () => {
     expect((await cluster.run(['proxmox', 'image', 'list'])).stderr).to.equal('no disk images found\n')
   })
 
-  it('3: a changed certificate, and nothing was sent to it', async () => {
+  it('3: a changed certificate, before any request is sent', async () => {
     const other = cluster.simulator.fingerprint.replace(/^../, (first) => (first === '00' ? '11' : '00'))
     const before = cluster.requests.length
     const error = await failsWith(3, 'certificate-changed', CREATE, {env: {HOMELAB_FINGERPRINT: other}})
@@ -113,12 +113,12 @@ describe('exit codes', () => {
     await failsWith(6, 'locked', ['proxmox', 'vm', 'delete', 'db', '--yes', '--force'])
   })
 
-  it('2: an answer that nobody can give', async () => {
+  it('2: a prompt without a terminal', async () => {
     const error = await failsWith(2, 'usage', ['proxmox', 'vm', 'delete', 'scratch'])
     expect(error.hint).to.contain('--yes')
   })
 
-  it('78: a configuration that makes no sense', async () => {
+  it('78: an invalid configuration', async () => {
     await failsWith(78, 'config-invalid', ['proxmox', 'vm', 'list'], {env: {HOMELAB_ENDPOINTS: 'ftp://x'}})
   })
 })
@@ -132,7 +132,7 @@ describe('waiting', () => {
 
   afterEach(() => cluster.stop())
 
-  it('124: stops after --timeout, tells the UPID, and leaves the task alone', async () => {
+  it('124: --timeout prints the UPID, and leaves the task running', async () => {
     const {json, exitCode, stdout, stderr} = await cluster.run([...CREATE, '--timeout', '1s', '--json', '--debug'])
     expectNoSecret(stdout + stderr, cluster.simulator.tokenSecret)
     expect(exitCode).to.equal(124)
@@ -143,7 +143,7 @@ describe('waiting', () => {
     expect(waited.json()).to.include({outcome: 'ok', exitStatus: 'OK'})
   })
 
-  it('124: of several, each task that goes on is named with the command that picks it up', async () => {
+  it('124: each running task is listed with the command that waits for it', async () => {
     const backups = ['proxmox', 'backup', 'run', 'db', 'git', '--storage', 'nas']
     for (const vmid of [100, 101]) await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump', vmid})
     const {exitCode, stdout} = await cluster.run([...backups, '--timeout', '1s'])
@@ -169,14 +169,14 @@ describe('waiting', () => {
     expect(cluster.requests.some(({method}) => method === 'DELETE')).to.equal(false)
   })
 
-  it('143: so does SIGTERM', async () => {
+  it('143: SIGTERM stops waiting, not the task', async () => {
     const running = cluster.run([...CREATE, '--json'])
     await arrived(cluster, /\/tasks\/.*\/status/)
     running.signal('SIGTERM')
     expect((await running).exitCode).to.equal(143)
   })
 
-  it('survives a connection that breaks in the middle', async () => {
+  it('a wait survives a broken connection', async () => {
     let cuts = 0
     cluster.meddle = ({path}) => (/\/tasks\/.*\/status/.test(path) && cuts++ < 3 ? {drop: 'before'} : undefined)
     const running = cluster.run([...CREATE, '--json'])

@@ -57,7 +57,7 @@ for (const pveVersion of RELEASES) {
       ['lxc', 'dns'],
     ] as const) {
       describe(kind, () => {
-        it('copies every byte in and out again', async () => {
+        it('file push and pull copy every byte', async () => {
           fs.writeFileSync(here('a'), EVERY_BYTE)
           const pushed = await run([kind, 'file', 'push', name, 'a', guest('b'), '--json'])
           expect(pushed.exitCode, pushed.stderr).to.equal(0)
@@ -97,7 +97,7 @@ for (const pveVersion of RELEASES) {
           expect(files().filter((file) => file.includes('.homelab-'))).to.deep.equal([])
         })
 
-        it('keeps the mode of what is there already, here and there', async () => {
+        it('file push and pull keep the mode of an existing file', async () => {
           fs.writeFileSync(guest('x'), 'old', {mode: 0o600})
           fs.writeFileSync(here('x'), noise(50_000))
           await run([kind, 'file', 'push', name, 'x', guest('x')])
@@ -116,7 +116,7 @@ for (const pveVersion of RELEASES) {
           expect(fs.readFileSync(here('x'), 'utf8')).to.equal('old')
         })
 
-        it('says what is wrong with paths before anything is asked', async () => {
+        it('invalid paths are reported before any request', async () => {
           expect(await run([kind, 'file', 'push', name, 'nothing', '/tmp/x'])).to.include({exitCode: 5})
           expect(await run([kind, 'file', 'push', name, '.', '/tmp/x'])).to.include({exitCode: 2})
           expect(await run([kind, 'file', 'pull', name, 'etc/hosts', 'x'])).to.include({exitCode: 2})
@@ -140,7 +140,7 @@ for (const pveVersion of RELEASES) {
       expect(cluster.requests.every(({method}) => method === 'GET')).to.equal(true)
     })
 
-    it('refuses a file that the agent cuts off, and leaves nothing of it', async () => {
+    it('a file that the agent truncates is refused, and no partial file remains', async () => {
       fs.writeFileSync(guest('x'), '')
       fs.truncateSync(guest('x'), 16 * 2 ** 20 + 1)
       const failed = await run(['vm', 'file', 'pull', 'db', guest('x'), 'x', '--json'])
@@ -148,7 +148,7 @@ for (const pveVersion of RELEASES) {
       expect(files()).to.deep.equal(['x'])
     })
 
-    it('sends one request for what fits into one, and pieces for the rest', async () => {
+    it('a small file takes one request, and a large one is sent in chunks', async () => {
       const writes = () =>
         cluster.requests.filter(({method}) => method === 'POST').map((sent) => sent.path.split('/').at(-1))
       fs.writeFileSync(here('x'), noise(42 * 1024))
@@ -161,7 +161,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.deep.equal(['exec', 'exec', 'exec', 'exec'])
     })
 
-    it('leaves the old file and nothing else when a piece is lost', async () => {
+    it('a lost chunk leaves only the old file', async () => {
       fs.writeFileSync(guest('x'), 'old')
       fs.writeFileSync(here('x'), noise(100_000))
       let count = 0

@@ -34,7 +34,7 @@ const MAX_HOURS = 48
 const RECHECK_SECONDS = 300
 const PAUSE_MS = [0.8 * RECHECK_SECONDS * 1000, RECHECK_SECONDS * 1000] as const
 
-describe('what doctor finds while the autopilot runs', () => {
+describe('doctor findings while the autopilot runs', () => {
   let cluster: TestCluster
   let autopilot: StubAutopilot
   let clock: HeldClock
@@ -113,7 +113,7 @@ describe('what doctor finds while the autopilot runs', () => {
   const answer = (path: string, data: unknown) =>
     fault({kind: 'answer', path, data: JSON.stringify(data), times: 'always'})
 
-  it('is reported once, without guests that the autopilot backs up, and when it was solved', async () => {
+  it('a doctor finding is reported once and when it is resolved, except for guests that the autopilot backs up', async () => {
     const guests = 'git, ci, scratch, dns, proxy, playground'
     expect(await news()).to.deep.equal([
       `cluster_problem ${guests}: no backup`,
@@ -125,7 +125,7 @@ describe('what doctor finds while the autopilot runs', () => {
     expect(await news()).to.deep.equal([`service_recovered ${guests}: not in a backup job`])
   })
 
-  it('is not called solved while the node does not answer', async () => {
+  it('a doctor finding is not resolved while its node is unreachable', async () => {
     const locked = 'git: locked (backup), but no task is running'
     await fault({kind: 'lock', vmid: 101})
     expect(await news()).to.include(`cluster_problem ${locked}`)
@@ -137,7 +137,7 @@ describe('what doctor finds while the autopilot runs', () => {
     expect(await news()).to.include(`service_recovered ${locked}`)
   })
 
-  it('is not called solved when it gets worse', async () => {
+  it('a doctor finding is not resolved when it gets worse', async () => {
     const {cert, key} = await selfSigned('pve2')
     await post('/nodes/pve2/certificates/custom', `certificates=${cert}`, `key=${key}`)
     expect(await news()).to.include('cluster_problem pve2: certificate expires in 0d')
@@ -147,7 +147,7 @@ describe('what doctor finds while the autopilot runs', () => {
     expect(worse).not.to.include('service_recovered pve2: certificate expires in 0d')
   })
 
-  it('is not looked for while nodes are upgraded', async () => {
+  it('doctor does not run during a node upgrade', async () => {
     const {state} = autopilot
     const locked = 'cluster_problem git: locked (backup), but no task is running'
     state.addRun('a', 'upgrade', ['node pve1'])
@@ -158,7 +158,7 @@ describe('what doctor finds while the autopilot runs', () => {
     expect(await news()).to.include(locked)
   })
 
-  it('comes from one examination at a time, so that an older one does not take back the news', async () => {
+  it('only one doctor run happens at a time, so that an older result never replaces a newer one', async () => {
     await news()
     cluster.requests.length = 0
     await news()
@@ -275,7 +275,7 @@ describe('what doctor finds while the autopilot runs', () => {
     },
   }
   for (const [title, cause] of Object.entries(CAUSES)) {
-    it(`becomes a message, once: ${title}`, async () => {
+    it(`a doctor finding sends one alert: ${title}`, async () => {
       await cause()
       // HA and the schedules of Proxmox VE need some time.
       const heard: string[] = []

@@ -24,7 +24,7 @@ describe('free space for new guests', () => {
     ['a container', ['lxc', 'create', 'big', appliance, '--storage', 'local-lvm', '--disk-size', '900GiB']],
     ['several that fit one by one', ['vm', 'create', 'big', '--empty', '--disk', 'nas:2TiB', '--count', '2']],
   ] as const) {
-    it(`is looked at before anything is made: ${what}`, async () => {
+    it(`free space is checked before anything is created: ${what}`, async () => {
       for (const dryRun of [[], ['--dry-run']]) {
         const error = await refused(8, ...argv, ...dryRun)
         expect(error.code).to.equal('no-capacity')
@@ -37,7 +37,7 @@ describe('free space for new guests', () => {
     })
   }
 
-  it('is looked at before a copy of a guest is made', async () => {
+  it('free space is checked before a guest is cloned', async () => {
     const storages = cluster.simulator.world.store.of('storages')
     const before = storages.get('local-lvm')!
     storages.put('local-lvm', {...before, totalBytes: 60 * 2 ** 30})

@@ -18,7 +18,7 @@ describe('a task that fills a storage', () => {
     return json().error
   }
 
-  it('is explained in the error of the backup of a VM, whose last words are about a pipe', async () => {
+  it('a full storage is named in the error of a VM backup whose log ends with a broken pipe', async () => {
     const error = await failed('backup', 'run', 'git', '--storage', 'nas')
     expect(error.message).to.equal(
       'backup of git (VM 101) failed: the storage is full (vma_queue_write: write error - Broken pipe)',
@@ -29,7 +29,7 @@ describe('a task that fills a storage', () => {
     expect(why.causes[0].reason).to.equal('storage-full')
   })
 
-  it('is explained in the error of the backup of a container, and of any other command', async () => {
+  it('a full storage is named in the error of a container backup, and of other commands', async () => {
     expect((await failed('backup', 'run', 'proxy', '--storage', 'nas')).details.reason).to.equal('storage-full')
     const cloned = await failed('vm', 'clone', 'scratch', 'copy', '--overcommit')
     expect(cloned.details.reason).to.equal('storage-full')

@@ -41,7 +41,7 @@ describe('names of guests', () => {
     expect((await run('lxc', 'delete', '100', '--yes')).result.error.code).to.equal('ambiguous-name')
   })
 
-  it('prints with -o name what leads back to the same guest', async () => {
+  it('-o name prints a reference that selects the same guest', async () => {
     rename(103, '101')
     rename(101, 'db')
     rename(202, 'db')
@@ -88,7 +88,7 @@ describe('names of guests', () => {
     expect(writes()).to.deep.equal([])
   })
 
-  it('makes one guest of a file that is applied twice', async () => {
+  it('a file that is applied twice creates one guest', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'homelab-spec-'))
     for (const [noun, source] of [
       ['vm', 'empty: true'],
@@ -117,12 +117,12 @@ describe('names of guests', () => {
     rmSync(folder, {recursive: true, maxRetries: 10})
   })
 
-  it('leaves an existing clone as it is with --if-not-exists, but a guest of the other kind is none', async () => {
+  it('--if-not-exists keeps an existing clone, but does not accept a guest of the other type', async () => {
     expect((await run('vm', 'clone', 'git', 'db', '--if-not-exists')).result).to.include({vmid: 100, changed: false})
     expect((await run('vm', 'create', 'playground', '--empty', '--if-not-exists')).exitCode).to.equal(6)
   })
 
-  it('refuses a fixed address that another guest has, and asks for none where there is none', async () => {
+  it('refuses a static address that another guest has, and skips the check without one', async () => {
     const ip = '192.0.2.77/24'
     expect((await run('lxc', 'create', 'one', 'debian-12', '--storage', 'nas', '--ip', ip)).exitCode).to.equal(0)
     const clash = ['vm', 'create', 'two', 'ubuntu-22.04', '--ip', '192.0.2.77/25', '--gateway', '192.0.2.1']

@@ -48,7 +48,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     ['it is stopped', ({path}) => path.endsWith('/status/stop')],
     ['the safety copy is made', ({path}) => path.includes('vzdump') && path.endsWith('/status')],
   ] as [string, (request: SentRequest) => boolean][]) {
-    it(`starts it again when ${title}`, async () => {
+    it(`the VM is started again when ${title}`, async () => {
       await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
       const {error, exitCode} = await interrupted(at)
       expect([exitCode, error.message]).to.deep.equal([
@@ -62,7 +62,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     })
   }
 
-  it('leaves a backup alone that somebody else has started meanwhile', async () => {
+  it('Ctrl-C does not stop a backup that someone else has started meanwhile', async () => {
     await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
     let upid = ''
     const isStopped = ({path}: SentRequest) => db().run === undefined && path.endsWith('/config')
@@ -74,7 +74,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     expect(error.hint).to.match(START)
   })
 
-  it('says what to look after when a second Ctrl-C ends it', async () => {
+  it('a second Ctrl-C exits, and prints what to check', async () => {
     const twice = (running: RunningCommand) => ['SIGINT', 'SIGINT'].forEach(() => running.signal('SIGINT'))
     const {stderr} = await interrupted(
       ({path}) => path.endsWith('/status/stop'),
@@ -85,7 +85,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     expect(stderr).to.contain('homelab proxmox vm start 100')
   })
 
-  it('restores it to the end when the terminal is closed', async () => {
+  it('the restore finishes if the terminal is closed', async () => {
     const close = (running: RunningCommand) => running.signal('SIGHUP')
     const {exitCode, status} = await interrupted(
       ({path}) => path.endsWith('/status/stop'),
@@ -95,7 +95,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     expect([exitCode, status]).to.deep.equal([0, 'running'])
   })
 
-  it('says how to start it when it is being restored', async () => {
+  it('Ctrl-C during the restore prints how to start the VM', async () => {
     await cluster.simulator.faults.add({kind: 'task-hang', type: 'qmrestore'})
     const {error, exitCode} = await interrupted(({path}) => path.includes('qmrestore'))
     expect(exitCode).to.equal(130)

@@ -85,7 +85,7 @@ for (const pveVersion of RELEASES) {
       expect(people.stdout).to.match(/^often +failed$/m)
     })
 
-    it('makes up an id, takes all or a pool, and says what will fail', async () => {
+    it('a job gets a generated ID, accepts all guests or a pool, and warns about expected failures', async () => {
       const all = await job(
         'create',
         '--all',
@@ -110,7 +110,7 @@ for (const pveVersion of RELEASES) {
       expect(people.stdout).to.contain('all but scratch, playground').and.contain('pool lab')
     })
 
-    it('tells of disks that are left out', async () => {
+    it('job creation warns about excluded disks', async () => {
       const guests = cluster.simulator.world.store.of('guests')
       const db = guests.get(100)!
       guests.update(100, {config: {...db.config, scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=8G'}})
@@ -121,7 +121,7 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
-    it('plans without sending anything, and says when it would run', async () => {
+    it('a dry run of a job sends nothing, and shows its next run', async () => {
       const {exitCode, result} = await job(...NIGHTLY, '--dry-run')
       expect(exitCode).to.equal(0)
       expect(result).to.include({dryRun: true, id: 'nightly'})
@@ -132,7 +132,7 @@ for (const pveVersion of RELEASES) {
       expect(people.stdout).to.match(/would create job nightly:\n(?:.*\n)*.*next runs: \d{4}-/)
     })
 
-    it('changes what is named and leaves the rest', async () => {
+    it('a job update changes only the given settings', async () => {
       await job(...NIGHTLY, '--comment', 'every night')
       const {result} = await job(
         'set',
@@ -168,7 +168,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.equal(sent)
     })
 
-    it('adds and removes guests, replaces them, and goes over to all and back', async () => {
+    it('a job update adds, removes and replaces guests, and switches to all guests and back', async () => {
       await job(...NIGHTLY)
       const names = async (...argv: string[]) => {
         const {exitCode, result} = await job('set', 'nightly', ...argv)
@@ -196,7 +196,7 @@ for (const pveVersion of RELEASES) {
       expect(result.guests).to.have.length(1)
     })
 
-    it('notices that somebody else changed it at the same time', async () => {
+    it('a job update detects a concurrent change', async () => {
       await job(...NIGHTLY)
       cluster.meddle = ({method}) => {
         if (method === 'PUT') setImmediate(() => kept().update('nightly', {schedule: '05:00'}))
@@ -207,7 +207,7 @@ for (const pveVersion of RELEASES) {
       expect(result.error.message).to.contain('schedule is 05:00')
     })
 
-    it('finds out about a job whose answer was lost', async () => {
+    it('job creation checks the result if the response is lost', async () => {
       let lost = 0
       cluster.meddle = ({method}) => (method === 'GET' || lost++ > 0 ? undefined : {drop: 'after'})
       const {exitCode, result} = await job(...NIGHTLY)
@@ -220,7 +220,7 @@ for (const pveVersion of RELEASES) {
       expect(kept().has('other')).to.equal(true)
     })
 
-    it('deletes after a question, or several at once', async () => {
+    it('deletes one or several jobs after confirmation', async () => {
       await job(...NIGHTLY)
       await job(...NIGHTLY.map((word) => (word === 'nightly' ? 'second' : word)))
       const unasked = await job('delete', 'nightly')
@@ -272,7 +272,7 @@ for (const pveVersion of RELEASES) {
       const volumes = () =>
         [...cluster.simulator.world.store.of('volumes').values()].filter(({content}) => content === 'backup')
 
-      it('saves the guests of the job with its options, and sees the backups', async () => {
+      it("job run backs up the job's guests with its options, and verifies that the backups exist", async () => {
         await job(
           'create',
           'git',
@@ -307,7 +307,7 @@ for (const pveVersion of RELEASES) {
         expect(volumes().some(({volid}) => older.has(volid))).to.equal(false)
       })
 
-      it('says what is gone, and fails for what cannot be saved', async () => {
+      it('job run reports deleted guests, and fails for guests that cannot be backed up', async () => {
         await job(...NIGHTLY)
         await job('set', 'nightly', '--add', 'ci')
         cluster.simulator.world.store.of('guests').delete(200)
@@ -326,7 +326,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('next', () => {
-      it('lists the runs of all jobs in the order of time, by the clock of the nodes', async () => {
+      it("lists the next runs of all jobs in order, by the nodes' clock", async () => {
         await job(...NIGHTLY)
         await job('create', '--pool', 'lab', '--id', 'lab', '--schedule', '*/6:00', '--storage', 'nas')
         await job('create', 'git', '--id', 'off', '--schedule', '00:00', '--storage', 'nas', '--disable')
@@ -348,7 +348,7 @@ for (const pveVersion of RELEASES) {
         expect(people.stdout).to.match(/ nightly +02:00 +db, dns +nas/)
       })
 
-      it('lists nodes in other time zones for themselves', async () => {
+      it('lists nodes in other time zones separately', async () => {
         await job('create', 'db', 'git', '--id', 'nightly', '--schedule', '02:00', '--storage', 'nas')
         const nodes = cluster.simulator.world.store.of('nodes')
         nodes.update('pve2', {timezone: 'America/New_York'})
@@ -364,7 +364,7 @@ for (const pveVersion of RELEASES) {
         expect(new Set(result.map(({at}: {at: string}) => at)).size).to.equal(4)
       })
 
-      it('says what a schedule means', async () => {
+      it('explains a schedule', async () => {
         const {result} = await job('next', '--schedule', 'sat 03:00', '--count', '2')
         expect(result).to.have.length(2)
         expect(result[0].localTime).to.match(/T03:00:00/)
@@ -382,7 +382,7 @@ for (const pveVersion of RELEASES) {
       })
     })
 
-    it('refuses an id that there is already', async () => {
+    it('refuses an existing job ID', async () => {
       await job(...NIGHTLY)
       const {exitCode, result} = await job(...NIGHTLY)
       expect(exitCode).to.equal(6)

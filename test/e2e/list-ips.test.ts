@@ -23,7 +23,7 @@ for (const pveVersion of RELEASES) {
         rows.flatMap(({name, ipAddresses}) => (ipAddresses === undefined ? [] : [[name, ipAddresses]])),
       )
 
-    it('are shown for running guests, which alone are asked', async () => {
+    it('addresses are queried and shown only for running guests', async () => {
       const vms = await cluster.run(['proxmox', 'vm', 'list', '--ips', '--json'])
       expect(vms.exitCode).to.equal(0)
       expect(addresses(vms.json())).to.deep.equal({db: ['10.0.0.101'], git: ['10.0.0.102'], ci: ['10.0.0.103']})
@@ -33,14 +33,14 @@ for (const pveVersion of RELEASES) {
       expect(addresses(containers.json())).to.deep.equal({dns: ['192.0.2.2'], proxy: ['192.0.2.3']})
     })
 
-    it('are not asked for unless wanted', async () => {
+    it('addresses are queried only on request', async () => {
       const {json, stdout} = await cluster.run(['proxmox', 'vm', 'list', '--json'])
       expect(addresses(json())).to.deep.equal({})
       expect(stdout).not.to.contain('ipAddresses')
       expect(cluster.requests).to.have.length(1)
     })
 
-    it('stay away with a remark where a guest does not tell them', async () => {
+    it('a guest that reports no address causes a note', async () => {
       const guests = cluster.simulator.world.store.of('guests')
       guests.update(101, {behaviour: {}})
       guests.update(102, {config: {...guests.get(102)!.config, agent: '0'}})
@@ -57,7 +57,7 @@ for (const pveVersion of RELEASES) {
       expect(addresses(quiet.json())).to.deep.equal({db: ['10.0.0.101']})
     })
 
-    it('are shown of one guest too', async () => {
+    it('addresses are also shown for a single guest', async () => {
       const {json} = await cluster.run(['proxmox', 'vm', 'show', 'db', '--ips', '--json'])
       expect(json()).to.deep.include({name: 'db', ipAddresses: ['10.0.0.101']})
       const stopped = await cluster.run(['proxmox', 'vm', 'show', 'scratch', '--ips', '--json'])

@@ -16,7 +16,7 @@ const ACCIDENTS: Readonly<Record<string, Interruption>> = {
   'starts no task': {answer: refusal('got no worker upid - start worker failed')},
 }
 
-describe('an operation of many steps', () => {
+describe('a multi-step operation', () => {
   let cluster: TestCluster
 
   before(async () => {
@@ -26,7 +26,7 @@ describe('an operation of many steps', () => {
   after(() => cluster.stop())
 
   for (const [index, [accident, interruption]] of Object.entries(ACCIDENTS).entries()) {
-    it(`comes to its end when the first request of every step ${accident}`, async () => {
+    it(`an operation completes when the first request of every step ${accident}`, async () => {
       const web = `web-${index}`
       let seen = new Set<string>()
       cluster.meddle = ({method, path}) => {

@@ -41,7 +41,7 @@ for (const pveVersion of NEWEST) {
       return made.result.vmid as number
     }
 
-    it('makes several, numbered and spread, as if those before them were there', async () => {
+    it('creates several numbered containers, and places each after the previous ones', async () => {
       const {exitCode, result, stdout} = await create(
         ...['work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '3', '--start', '--wait-for', 'running'],
       )
@@ -57,7 +57,7 @@ for (const pveVersion of NEWEST) {
       }
     })
 
-    it('makes none of several where one finds no room, no name or no VMID', async () => {
+    it('creates no container if one of several lacks space, a name or a VMID', async () => {
       const room = await create('work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '9')
       expect(room.exitCode).to.equal(8)
       expect(room.result.error.message).to.match(/^only \d of 9 guests can be placed: /)
@@ -87,7 +87,7 @@ for (const pveVersion of NEWEST) {
       for (const {steps} of result.results) expect(steps[0].step).to.equal('fetch')
     })
 
-    it('reads a description; what is typed goes before it', async () => {
+    it('reads a guest file, and flags override it', async () => {
       folder.write(
         'dns.yaml',
         [
@@ -142,7 +142,7 @@ for (const pveVersion of NEWEST) {
       expect(JSON.stringify(bad.result.error)).to.contain('swap')
     })
 
-    it('takes a machine class, but none of VMs', async () => {
+    it('accepts a machine class for containers, but not one for VMs', async () => {
       folder.write(
         'config.yaml',
         [
@@ -171,7 +171,7 @@ for (const pveVersion of NEWEST) {
       expect((await create('sql', 'debian-12', '--class', 'vms', '--dry-run')).exitCode).to.equal(0)
     })
 
-    it('copies a container that is a template, and changes the copy', async () => {
+    it('clones a container template, and configures the clone', async () => {
       const vmid = await makeTemplate('base', '--disk-size', '2GiB', '--tag', 'old', '--mount', 'nas:1GiB,mp=/srv')
       const {exitCode, result, stdout} = await create(
         ...['web', 'base', '--cores', '2', '--memory', '1GiB', '--disk-size', '3GiB', '--ip', '192.0.2.7/24'],
@@ -201,7 +201,7 @@ for (const pveVersion of NEWEST) {
       expect(config).not.to.have.property('template')
     })
 
-    it('copies a template where its disks can be seen, several one after the other', async () => {
+    it('clones a template on a node that sees its disks, one clone at a time', async () => {
       await makeTemplate('base')
       const several = await create('web', 'base', '--count', '3')
       expect(several.exitCode, several.stdout).to.equal(0)
@@ -213,7 +213,7 @@ for (const pveVersion of NEWEST) {
       expect(named.exitCode).to.equal(8)
     })
 
-    it('makes a linked copy by the number of its template, and says what a copy cannot be given', async () => {
+    it("creates a linked clone from a template's VMID, and rejects settings that a clone cannot take", async () => {
       const made = await create('thin', 'debian-12', '--node', 'pve2', ...ON_LVM)
       expect((await run('template', 'thin', '--yes')).exitCode).to.equal(0)
       const planned = await create('web', String(made.result.vmid), '--linked', '--dry-run')
@@ -243,7 +243,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('goes where the bridge is', async () => {
+    it('chooses a node that has the bridge', async () => {
       const added = await cluster.run([
         ...['proxmox', 'api', 'post', '/nodes/pve3/network', '-d', 'iface=vmbr7', '-d', 'type=bridge', '--json'],
       ])
@@ -268,7 +268,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('prints what does the same in a shell, and sends nothing', async () => {
+    it('prints the native commands, and sends nothing', async () => {
       const lines = async (...argv: string[]) => {
         const {exitCode, result, stdout} = await create(...argv, '--print-native')
         expect(exitCode, stdout).to.equal(0)
@@ -310,7 +310,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('refuses what cannot be, before anything is sent', async () => {
+    it('refuses invalid container settings before any request', async () => {
       const refusals: readonly (readonly [string, number, string[]])[] = [
         ['invalid value for --timezone', 2, ['web', 'debian-12', ...ON_LVM, '--timezone', 'Europe/Berln']],
         ['--startup: "soon"', 2, ['web', 'debian-12', ...ON_LVM, '--startup', 'soon']],

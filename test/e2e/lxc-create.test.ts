@@ -44,7 +44,7 @@ for (const pveVersion of NEWEST) {
 
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
-    it('makes an unprivileged container with a network of the newest template that fits', async () => {
+    it('creates an unprivileged container with a network from the newest matching template', async () => {
       await start()
       const {exitCode, result} = await create('web', 'debian-12', ...ON_LVM, '--start')
       expect(exitCode).to.equal(0)
@@ -62,7 +62,7 @@ for (const pveVersion of NEWEST) {
       expect(config.rootfs).to.match(/^local-lvm:vm-\d+-disk-0,size=8G$/)
     })
 
-    it('sets what it is told', async () => {
+    it('lxc create applies the given settings', async () => {
       await start()
       const {exitCode} = await create(
         ...['files', DEBIAN, '--node', 'pve1', '--vmid', '555', '--cores', '2', '--memory', '2GiB', '--swap', '0'],
@@ -105,7 +105,7 @@ for (const pveVersion of NEWEST) {
       expect(keys.exitCode).to.equal(0)
     })
 
-    it('spends no write on a plan', async () => {
+    it('a dry run of lxc create sends no write request', async () => {
       await start()
       const {exitCode, result} = await create('web', 'debian-12', ...ON_LVM, '--start', '--dry-run')
       expect(exitCode).to.equal(0)
@@ -114,7 +114,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('goes where the template is', async () => {
+    it('lxc create chooses the node that has the template', async () => {
       await start()
       const file = `nodes/pve2/storage/local/content/${DEBIAN.replace('/', '%2F')}`
       const removed = await cluster.run(['proxmox', 'api', 'delete', file, '--json'])
@@ -171,14 +171,14 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('explains what root has to do with a line for the node', async () => {
+    it('explains settings that need root, with the command for the node', async () => {
       await start()
       const {result} = await create('web', 'debian-12', ...ON_LVM, '--mount', '/srv,mp=/srv')
       expect(result.error.details.native).to.contain(`pct create VMID ${DEBIAN} --hostname web`)
       expect(result.error.details.native).to.contain('--mp0 /srv,mp=/srv')
     })
 
-    it('gives every one of several at once a VMID of its own', async () => {
+    it('concurrent container creations each get their own VMID', async () => {
       await start()
       const made = await Promise.all(
         Array.from({length: 8}, (_, index) =>
@@ -192,7 +192,7 @@ for (const pveVersion of NEWEST) {
     })
 
     for (const moment of ['before', 'after'] as const) {
-      it(`makes one container when the answer is lost ${moment} acting`, async () => {
+      it(`creates one container if the response is lost ${moment} acting`, async () => {
         await start()
         let lost = 0
         cluster.meddle = ({method, path}) =>
@@ -214,7 +214,7 @@ for (const pveVersion of NEWEST) {
       expect(listed.json()).to.deep.equal([])
     })
 
-    it('makes containers of OCI images where the release can', async () => {
+    it('creates containers from OCI images on releases that support them', async () => {
       await start()
       const image = ['web', '--oci', 'docker.io/library/nginx:1.27', ...ON_LVM]
       if (pveVersion === '8.4') {

@@ -33,7 +33,7 @@ describe('maintenance of a node', () => {
   const haManager = (text: string): void =>
     fs.writeFileSync(path.join(folder, 'ha-manager'), `#!/bin/sh\n${text}\n`, {mode: 0o755})
 
-  it('is switched by ha-manager on the node', async () => {
+  it('maintenance mode is set with ha-manager on the node', async () => {
     haManager('exit 0')
     const line = 'ha-manager crm-command node-maintenance enable pve1'
     const planned = await run('on', 'pve1', '--dry-run')
@@ -47,7 +47,7 @@ describe('maintenance of a node', () => {
     expect((await run('off', 'pve1')).result).to.include({maintenance: false})
   })
 
-  it('fails with what ha-manager says, and for a node that is not there', async () => {
+  it("maintenance mode fails with ha-manager's error, and for an unknown node", async () => {
     haManager('echo "unable to send crm command" >&2; exit 2')
     const failed = await run('on', 'pve1')
     expect(failed.exitCode).to.equal(7)
@@ -108,7 +108,7 @@ for (const pveVersion of NEWEST) {
         .filter(({method, path: to}) => method === 'POST' && to.endsWith('/migrate'))
         .map((one) => one.path)
 
-    it('lets HA move them by the maintenance mode, and back', async () => {
+    it('a drain uses maintenance mode to let HA migrate its guests and return them', async () => {
       const planned = await node('drain', 'pve2', '--dry-run')
       expect(planned.json(), planned.stdout).to.deep.include({maintenance: true, possible: true})
       expect(planned.json().byHa.map(({vmid}: {vmid: number}) => vmid)).to.deep.equal([101])
@@ -130,7 +130,7 @@ for (const pveVersion of NEWEST) {
       expect(fs.readdirSync(path.join(folder, 'drains'))).to.deep.equal([])
     })
 
-    it('undoes one that was interrupted while HA moved them', async () => {
+    it('a drain that was interrupted during HA migrations can be undone', async () => {
       const interrupted = node('drain', 'pve2')
       while (state() !== 'maintenance') await new Promise((resolve) => void setTimeout(resolve, 5))
       interrupted.signal('SIGINT')
@@ -140,7 +140,7 @@ for (const pveVersion of NEWEST) {
       expect([where(101), where(201), state()]).to.deep.equal(['pve2', 'pve2', 'online'])
     })
 
-    it('refuses without SSH, and goes on once somebody has enabled the mode', async () => {
+    it('a drain is refused without SSH, and continues once maintenance mode is enabled', async () => {
       ssh.fail('Permission denied (publickey).')
       const refused = await node('drain', 'pve2')
       expect(refused.exitCode, refused.stdout).to.equal(8)
@@ -162,7 +162,7 @@ for (const pveVersion of NEWEST) {
       expect(moved()).to.have.length(2)
     })
 
-    it('is refused by a rule that allows no other node', async () => {
+    it('a drain is refused if an HA rule allows no other node', async () => {
       await prefer(true)
       const refused = await node('drain', 'pve2')
       expect(refused.exitCode, refused.stdout).to.equal(8)

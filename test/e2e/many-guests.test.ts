@@ -44,7 +44,7 @@ describe('three hundred guests', () => {
   }
 
   for (const pveVersion of RELEASES) {
-    it(`shuts them down, and names each that hangs, is locked or vanishes meanwhile (${pveVersion})`, async () => {
+    it(`shuts down 300 guests, and names each that hangs, is locked or vanishes (${pveVersion})`, async () => {
       await open(troubled, pveVersion)
       const {ask, exitStatus} = clientOf(cluster.simulator)
       let rival: Promise<void> | undefined
@@ -103,7 +103,7 @@ describe('three hundred guests', () => {
     })
   }
 
-  it('never has more requests at once at a node than the bound, and uses it', async () => {
+  it('concurrent requests per node reach their limit, and never exceed it', async () => {
     await open((guest) => guest)
     const {exitCode} = await cluster.run(['proxmox', 'vm', 'stop', '--all', ...QUICKLY, '--yes', '--json'])
     expect(exitCode).to.equal(0)
@@ -111,7 +111,7 @@ describe('three hundred guests', () => {
     for (const [node, most] of counter.most) expect(most, node).to.be.at.most(MAX_REQUESTS)
   })
 
-  it('has no more guests in hand than --parallel says', async () => {
+  it('no more guests are processed at once than --parallel allows', async () => {
     await open((guest, index) => (index < 40 ? guest : {...guest, config: {...guest.config, tags: 'other'}}))
     await cluster.run(['proxmox', 'vm', 'stop', '-l', 'tag=lab', '--parallel', '3', '--yes', '--json'])
     const together = [...counter.most].reduce((sum, [, most]) => sum + most, 0)
@@ -139,7 +139,7 @@ describe('three hundred guests', () => {
     expect(guests.get(1024)!.run).not.to.equal(undefined)
   })
 
-  it('says on Ctrl-C what goes on and what was not begun', async () => {
+  it('Ctrl-C lists the running tasks and the guests that were not started', async () => {
     await open(({shutdownSeconds: _never, ...deaf}) => deaf)
     const running = cluster.run(['proxmox', 'vm', 'shutdown', '--all', ...QUICKLY, '--yes', '--json'])
     const polled = new Set<string>()

@@ -18,7 +18,7 @@ for (const pveVersion of RELEASES) {
     }
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
-    it('moves a running VM, and leaves it where it is the second time', async () => {
+    it('migrates a running VM, and does nothing the second time', async () => {
       const {exitCode, result} = await move('vm', 'git', '--to', 'pve1')
       expect(exitCode).to.equal(0)
       expect(result).to.include({from: 'pve2', node: 'pve1', status: 'running', manner: 'online', changed: true})
@@ -27,7 +27,7 @@ for (const pveVersion of RELEASES) {
       expect(again.result).to.include({node: 'pve1', changed: false})
     })
 
-    it('moves what is stopped, and restarts containers only when told to', async () => {
+    it('migrates stopped guests, and restarts containers only on request', async () => {
       expect((await move('vm', 'scratch', '--to', 'pve1')).result).to.include({manner: 'offline', status: 'stopped'})
       const refused = await move('lxc', 'proxy', '--to', 'pve1')
       expect(refused.exitCode).to.equal(8)
@@ -102,7 +102,7 @@ for (const pveVersion of RELEASES) {
         expect((await move('vm', ...argv, ...more, '--dry-run')).exitCode, more.join(' ')).to.equal(0)
     })
 
-    it('says which node is off, the one it is on or the one it should go to', async () => {
+    it('names the offline source or target node', async () => {
       await cluster.simulator.powerOff('pve2')
       const there = await move('vm', 'db', '--to', 'pve2')
       expect([there.exitCode, there.result.error.code]).to.deep.equal([8, 'node-offline'])
@@ -114,7 +114,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('finds the best other node by itself, and says why', async () => {
+    it('chooses the best target node, and explains why', async () => {
       const sent = cluster.run(['proxmox', 'vm', 'migrate', 'git', '--json'])
       const {exitCode, json, stderr} = await sent
       expect(exitCode, stderr).to.equal(0)
@@ -122,7 +122,7 @@ for (const pveVersion of RELEASES) {
       expect(stderr).to.contain('to pve1 (the only eligible node: pve3: storage nas not available)')
     })
 
-    it('says of each node why it is not, where none is', async () => {
+    it('gives the reason for each node if none is suitable', async () => {
       const {exitCode, result} = await move('vm', 'db', '--to', 'auto')
       expect(exitCode).to.equal(8)
       expect(result.error.message)
@@ -141,7 +141,7 @@ for (const pveVersion of RELEASES) {
       expect(result).to.include({node: 'pve2', status: 'running'})
     })
 
-    it('plans without sending, and says it in the words of qm', async () => {
+    it('a dry run of migrate sends nothing, and prints the qm command', async () => {
       const {result} = await move('vm', 'git', '--to', 'pve1', '--dry-run')
       expect(result).to.deep.include({dryRun: true, node: 'pve2', to: 'pve1', running: true})
       const native = await move('vm', 'git', '--to', 'pve1', '--print-native')
@@ -149,7 +149,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('moves what HA keeps stopped, and does not wait for it to run', async () => {
+    it('migrates a stopped HA guest without waiting for it to run', async () => {
       const api = (...argv: string[]) => cluster.run(['proxmox', 'api', ...argv, '--json'])
       await api('post', '/cluster/ha/resources', '-d', 'sid=vm:103', '-d', 'state=stopped')
       for (let state = ''; state !== 'stopped';) {
@@ -162,7 +162,7 @@ for (const pveVersion of RELEASES) {
       expect(result).to.include({from: 'pve2', node: 'pve1', status: 'stopped', manner: 'offline'})
     })
 
-    it('takes a cloud-init drive along that is on local storage', async () => {
+    it('migrates a cloud-init drive on local storage', async () => {
       const made = await cluster.run(['proxmox', 'vm', 'create', 'fresh', 'debian-12', '--node', 'pve1', '--start'])
       expect(made.exitCode, made.stderr).to.equal(0)
       const {exitCode, result} = await move('vm', 'fresh', '--to', 'pve2', '--with-local-disks')
@@ -170,7 +170,7 @@ for (const pveVersion of RELEASES) {
       expect(result).to.include({node: 'pve2', manner: 'online'})
     })
 
-    it('knows that local disks do not go along with snapshots, before a container is shut down for nothing', async () => {
+    it('refuses local disks with snapshots before it shuts a container down', async () => {
       await cluster.run(['proxmox', 'snapshot', 'create', 'dns', 'before'])
       await cluster.run(['proxmox', 'snapshot', 'create', 'db', 'before'])
       cluster.requests.length = 0
@@ -186,7 +186,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('waits for a guest under HA until it is there', async () => {
+    it('waits until an HA guest has reached the target', async () => {
       const add = [
         'proxmox',
         'api',
@@ -216,14 +216,14 @@ for (const pveVersion of RELEASES) {
       expect(cluster.requests.filter(({path}) => path.endsWith('/migrate')).length).to.be.at.most(2)
     })
 
-    it('says what the task said when it fails', async () => {
+    it('reports the error of a failed migration task', async () => {
       await cluster.simulator.faults.add({kind: 'task-fail', type: 'qmigrate', text: 'migration aborted'})
       const {exitCode, result} = await move('vm', 'git', '--to', 'pve1')
       expect(exitCode).to.equal(7)
       expect(result.error.upid).to.contain('qmigrate')
     })
 
-    it('moves several, and names what did not', async () => {
+    it('migrates several guests, and names those that failed', async () => {
       const {exitCode, result} = await move('vm', 'git', 'scratch', 'ci', '--to', 'pve1')
       expect(exitCode).to.equal(9)
       expect(result.summary).to.deep.equal({ok: 2, failed: 1})

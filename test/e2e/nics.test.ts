@@ -17,7 +17,7 @@ describe('NICs', () => {
   const {config, done, refused, run} = stepsOn(() => cluster)
 
   for (const pveVersion of RELEASES) {
-    it(`${pveVersion}: a VM's come, change and go, and keep what is not named`, async () => {
+    it(`${pveVersion}: VM NICs are added, changed and removed, and keep unspecified settings`, async () => {
       await open(pveVersion)
       const added = await done('vm', 'nic', 'add', 'db', 'bridge=vmbr0,vlan=20,model=e1000,firewall')
       expect(added).to.include({key: 'net1', changed: true, action: 'add'})
@@ -37,7 +37,7 @@ describe('NICs', () => {
       expect((await done('vm', 'nic', 'list', 'db')).map(({key}: {key: string}) => key)).to.deep.equal(['net0'])
     })
 
-    it(`${pveVersion}: a container's do, too`, async () => {
+    it(`${pveVersion}: container NICs are added, changed and removed`, async () => {
       await open(pveVersion)
       const text = 'bridge=vmbr0,ip=192.0.2.7/24,gateway=192.0.2.1,vlan=7'
       const added = await done('lxc', 'nic', 'add', 'proxy', text)
@@ -52,7 +52,7 @@ describe('NICs', () => {
     })
   }
 
-  it('says what waits for the next start, and changes it further', async () => {
+  it('reports a pending NIC change, and can change it again', async () => {
     await open()
     const guests = cluster.simulator.world.store.of('guests')
     guests.update(101, {config: {...config(101), hotplug: 'disk'}})
@@ -92,7 +92,7 @@ describe('NICs', () => {
     await refused(6, 'vm', 'nic', 'remove', 'web', 'net0')
   })
 
-  it('leaves bridges to the server where it may not see them', async () => {
+  it('skips the bridge check if the login cannot see the bridges', async () => {
     await open()
     cluster.meddle = ({path}) =>
       path.includes('/network') ? {answer: {status: 403, reason: 'Permission check failed', body: ''}} : undefined

@@ -4,7 +4,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
-  describe(`what nodes tell, on ${pveVersion}`, () => {
+  describe(`node information on ${pveVersion}`, () => {
     let cluster: TestCluster
 
     before(async () => {
@@ -46,7 +46,7 @@ for (const pveVersion of RELEASES) {
       expect(result.lines.join('\n')).to.contain('qmstart:103')
     })
 
-    it('shows the last lines of the log, of what is filtered the first', async () => {
+    it('shows the last lines of the log, or the first lines of a filtered range', async () => {
       await cluster.run(['proxmox', 'vm', 'stop', 'scratch', '--yes', '--json'])
       const last = (await node('syslog', 'pve2', '--limit', '1')).result.lines
       expect(last).to.have.length(1)
@@ -57,7 +57,7 @@ for (const pveVersion of RELEASES) {
       expect([refused.exitCode, refused.result.error.message]).to.deep.equal([2, '--since: invalid time "yesterday"'])
     })
 
-    it('does not say that there are no nodes where none may be looked at', async () => {
+    it('does not report an empty node list if the login may not see nodes', async () => {
       const {exitCode, stderr} = await cluster.run(['proxmox', 'node', 'stats'], {
         env: {
           HOMELAB_TOKEN_ID: 'automation@pve!separated',
@@ -68,7 +68,7 @@ for (const pveVersion of RELEASES) {
       expect(stderr).to.contain('pve1: Cannot read the status').and.to.not.contain('no nodes found')
     })
 
-    it('names things by what sets them apart', async () => {
+    it('identifies node entries by their distinguishing field', async () => {
       const names = async (...argv: string[]) =>
         (await cluster.run(['proxmox', ...argv, '-o', 'name'])).stdout.trim().split('\n')
       expect(await names('node', 'certificates', 'pve1')).to.include('pve-ssl.pem')
@@ -78,7 +78,7 @@ for (const pveVersion of RELEASES) {
       expect(new Set(ids).size).to.equal(ids.length)
     })
 
-    it('lists updates, after a look where asked', async () => {
+    it('lists updates, after a refresh on request', async () => {
       const {exitCode, result} = await node('updates', 'pve1', '--refresh')
       expect(exitCode).to.equal(0)
       expect(result).to.be.an('array')
@@ -94,7 +94,7 @@ for (const pveVersion of RELEASES) {
       expect(shown.notAfter).to.match(/Z$/)
     })
 
-    it('tells time, subscription and use', async () => {
+    it('shows the time, subscription and usage of a node', async () => {
       expect((await node('time', 'pve1')).result).to.include({timezone: 'Europe/Berlin'})
       expect((await node('subscription', 'pve1')).result).to.include({status: 'notfound'})
       const {result} = await node('stats', 'pve1', '--history')
@@ -104,7 +104,7 @@ for (const pveVersion of RELEASES) {
       expect(all.result.summary).to.deep.equal({ok: 3, failed: 0})
     })
 
-    it('names a node that is unknown or down before it is asked', async () => {
+    it('reports an unknown or offline node before any request to it', async () => {
       const unknown = await node('show', 'pve11')
       expect(unknown.exitCode).to.equal(5)
       expect(unknown.result.error.hint).to.contain('Did you mean "pve1"?')
@@ -112,8 +112,8 @@ for (const pveVersion of RELEASES) {
   })
 }
 
-describe('what nodes tell, when one is down', () => {
-  it('leaves it out of all, and refuses it by name', async () => {
+describe('node information with an offline node', () => {
+  it('an offline node is skipped in lists, and refused by name', async () => {
     const cluster = await startCluster({speed: 'stepped'})
     try {
       await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})

@@ -7,7 +7,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
-  describe(`switching nodes of Proxmox VE ${pveVersion}`, () => {
+  describe(`node power on Proxmox VE ${pveVersion}`, () => {
     let cluster: TestCluster
     let folder: string
 
@@ -27,7 +27,7 @@ for (const pveVersion of RELEASES) {
     const requested = () =>
       cluster.requests.filter(({method}) => method !== 'GET').map((one) => `${one.method} ${one.path}`)
 
-    it('refuses while guests run there, and when quorum would be lost', async () => {
+    it('refuses to power off a node with running guests, or if the quorum would be lost', async () => {
       const refused = await node('reboot', 'pve3')
       expect([refused.exitCode, refused.json().error.code]).to.deep.equal([8, 'refused'])
       expect(refused.json().error.details.guests).to.deep.equal([102])
@@ -38,14 +38,14 @@ for (const pveVersion of RELEASES) {
       expect(requested().filter((request) => request.includes('/nodes/pve3/status'))).to.deep.equal([])
     })
 
-    it('asks the node once, and shows that it goes', async () => {
+    it('sends one power request, and reports that the node goes offline', async () => {
       const done = await node('reboot', 'pve3', '--force', '--no-wait')
       expect(done.exitCode, done.stdout).to.equal(0)
       expect(done.json()).to.include({node: 'pve3', state: 'asked', changed: true})
       expect(requested()).to.deep.equal(['POST /nodes/pve3/status'])
     })
 
-    it('plans without asking for anything, and refuses what it would refuse', async () => {
+    it('a dry run sends no power request, and has the same refusals', async () => {
       const planned = await node('reboot', 'pve3', '--force', '--dry-run')
       expect([planned.exitCode, planned.json()]).to.deep.equal([
         0,
@@ -56,7 +56,7 @@ for (const pveVersion of RELEASES) {
       expect(requested()).to.deep.equal([])
     })
 
-    it('has nothing to switch off where a node is off, and nothing to reboot', async () => {
+    it('an offline node needs no shutdown, and cannot be rebooted', async () => {
       await cluster.simulator.powerOff('pve3')
       const off = await node('shutdown', 'pve3')
       expect([off.exitCode, off.json()]).to.deep.equal([
@@ -69,13 +69,13 @@ for (const pveVersion of RELEASES) {
       expect(requested()).to.deep.equal([])
     })
 
-    describe('on again', () => {
+    describe('waking a node', () => {
       beforeEach(async () => {
         await cluster.run(['proxmox', 'api', 'put', '/nodes/pve3/config', '-d', 'wakeonlan=BC:24:11:00:00:03'])
         cluster.requests.length = 0
       })
 
-      it('wakes a node that is off, and waits until it is a member again and reports figures', async () => {
+      it('wakes a node, and waits until it has rejoined and reports statistics', async () => {
         await cluster.simulator.powerOff('pve3')
         const woken = await node('wake', 'pve3', '--timeout', '20s')
         expect(woken.exitCode, woken.stdout).to.equal(0)
@@ -85,20 +85,20 @@ for (const pveVersion of RELEASES) {
         expect(list.json().map((one: {status: string}) => one.status)).to.deep.equal(['online', 'online', 'online'])
       })
 
-      it('sends the packet and leaves it at that with --no-wait', async () => {
+      it('--no-wait only sends the wake-on-LAN packet', async () => {
         await cluster.simulator.powerOff('pve3')
         const woken = await cluster.run(['proxmox', 'node', 'wake', 'pve3', '--no-wait'])
         expect([woken.exitCode, woken.stdout]).to.deep.equal([0, 'request sent to pve3\n'])
         expect(requested()).to.deep.equal(['POST /nodes/pve3/wakeonlan'])
       })
 
-      it('has nothing to do where a node is online', async () => {
+      it('waking an online node does nothing', async () => {
         const woken = await node('wake', 'pve3')
         expect([woken.exitCode, requested()]).to.deep.equal([0, []])
         expect(woken.json()).to.deep.equal({node: 'pve3', verb: 'wake', state: 'online', changed: false, seconds: 0})
       })
 
-      it('knows no other nodes than those of the cluster', async () => {
+      it('waking an unknown node is refused', async () => {
         const {exitCode, json} = await node('wake', 'pve9')
         expect([exitCode, json().error.code]).to.deep.equal([5, 'not-found'])
         expect(json().error).to.include({
@@ -108,7 +108,7 @@ for (const pveVersion of RELEASES) {
         expect(requested()).to.deep.equal([])
       })
 
-      it('needs an address of the card, and says how it is set', async () => {
+      it('waking needs a MAC address, and explains how to set it', async () => {
         await cluster.simulator.powerOff('pve2')
         const {exitCode, json} = await node('wake', 'pve2')
         expect([exitCode, json().error.code]).to.deep.equal([8, 'refused'])
@@ -116,7 +116,7 @@ for (const pveVersion of RELEASES) {
         expect(json().error.hint).to.contain('homelab proxmox api put /nodes/pve2/config -d wakeonlan=MAC')
       })
 
-      it('stops to wait for a machine that does not hear the packet', async () => {
+      it('waking times out if the node ignores the packet', async () => {
         await cluster.simulator.powerOff('pve3')
         const sent = {status: 200, reason: 'OK', contentType: 'application/json', body: '{"data":"BC:24:11:00:00:03"}'}
         cluster.meddle = ({path}) => (path === '/nodes/pve3/wakeonlan' ? {answer: sent} : undefined)
@@ -125,7 +125,7 @@ for (const pveVersion of RELEASES) {
         expect(json().error.hint).to.equal('The request was sent. To check: homelab proxmox node list')
       })
 
-      it('says what goes on when it is interrupted', async () => {
+      it('an interrupted wake reports what is still happening', async () => {
         await cluster.simulator.powerOff('pve3')
         const sent = {status: 200, reason: 'OK', contentType: 'application/json', body: '{"data":"BC:24:11:00:00:03"}'}
         let looks = 0
@@ -141,13 +141,13 @@ for (const pveVersion of RELEASES) {
         expect(json().error.hint).to.contain('request was sent')
       })
 
-      it('cannot be sent while nobody else is there to send it', async () => {
+      it('waking fails if no other node can send the packet', async () => {
         for (const one of ['pve1', 'pve2', 'pve3']) await cluster.simulator.powerOff(one)
         const {exitCode, json} = await node('wake', 'pve3', '--timeout', '5s')
         expect([exitCode, json().error.code]).to.deep.equal([3, 'unreachable'])
       })
 
-      it('may not be sent by whoever may only look', async () => {
+      it('a read-only login cannot wake a node', async () => {
         await cluster.simulator.powerOff('pve3')
         const {exitCode, json} = await cluster.run(['proxmox', 'node', 'wake', 'pve3', '--json'], {
           env: {

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
-describe('guests are named, or chosen by a selector, or all of them are meant', () => {
+describe('selecting guests by name, by selector or with --all', () => {
   let cluster: TestCluster
 
   before(async () => {
@@ -43,7 +43,7 @@ describe('guests are named, or chosen by a selector, or all of them are meant', 
     })
   }
 
-  it('refuses names beside a selector where there is no --all', async () => {
+  it('refuses names together with a selector in commands without --all', async () => {
     for (const words of [
       ['backup', 'list', 'db'],
       ['backup', 'coverage', 'db'],
@@ -54,7 +54,7 @@ describe('guests are named, or chosen by a selector, or all of them are meant', 
         .and.to.contain('-l tag=dev')
   })
 
-  it('refuses names beside a pool, and a selector beside --all', async () => {
+  it('refuses names together with a pool, and a selector together with --all', async () => {
     expect(await refused('backup', 'run', 'db', 'git', '--pool', 'lab')).to.contain('(db, git)')
     expect(await refused('vm', 'stop', '--all', '-l', 'tag=dev')).to.equal('cannot combine -l tag=dev with --all')
   })

@@ -25,7 +25,7 @@ describe('a pipeline', () => {
     ['vm', ['ubuntu-22.04']],
     ['lxc', ['debian-12', '--storage', 'nas']],
   ] as const) {
-    it(`that repeats ${noun} create --if-not-exists --start gets a running guest, also if the first start failed`, async () => {
+    it(`repeating ${noun} create --if-not-exists --start gives a running guest, even if the first start failed`, async () => {
       cluster.meddle = ({path}) =>
         path.endsWith('/status/start') ? {answer: {status: 500, reason: 'no more memory', body: ''}} : undefined
       const create = () => run(noun, 'create', 'web', ...source, ...AGAIN)
@@ -43,7 +43,7 @@ describe('a pipeline', () => {
     })
   }
 
-  it('waits for what an existing guest was to be waited for, and never removes the guest', async () => {
+  it('--if-not-exists waits for the conditions of an existing guest, and never removes it', async () => {
     const create = (...more: string[]) => run('vm', 'create', 'db', '--empty', ...AGAIN, '--rm-on-failure', ...more)
     const late = await create('--wait-for', 'http://127.0.0.1:1/', '--timeout', '1ms')
     expect([late.exitCode, guests().has('100')]).to.deep.equal([124, true])
@@ -52,7 +52,7 @@ describe('a pipeline', () => {
     expect((await create('--wait-for', 'running', '--no-wait')).exitCode).to.equal(2)
   })
 
-  it('does not take a guest that is still being created for a finished one', async () => {
+  it('a guest that is still being created is not treated as finished', async () => {
     const {result} = await run('vm', 'create', 'web', 'ubuntu-22.04')
     const record = guests().get(String(result.vmid))!
     guests().update(String(result.vmid), {config: {...record.config, lock: 'clone'}})
@@ -61,7 +61,7 @@ describe('a pipeline', () => {
     expect((await run('vm', 'clone', 'git', 'web', '--if-not-exists')).exitCode).to.equal(6)
   })
 
-  it('sweeps up what it has created some time ago, and nothing else', async () => {
+  it("a cleanup deletes only the pipeline's own old guests", async () => {
     const vmids: number[] = []
     for (const [noun, name, ...source] of [
       ['vm', 'old-vm', 'ubuntu-22.04', '--description', 'Of the nightly build'],
@@ -108,7 +108,7 @@ describe('a pipeline', () => {
     }
     const names = () => [...guests().values()].map(({config}) => config['name'] ?? config['hostname'])
 
-    it('leaves nothing when what it waits for does not happen in time', async () => {
+    it('--rm-on-failure removes the guest after a timeout', async () => {
       const {exitCode, result} = await run('vm', 'create', 'web', 'ubuntu-22.04', ...NEVER, '--timeout', '3s')
       expect([exitCode, result.error.details.cause]).to.deep.equal([11, 'timeout'])
       expect(names()).not.to.include('web')
@@ -138,7 +138,7 @@ describe('a pipeline', () => {
       })
     }
 
-    it('says at the second Ctrl-C what is left', async () => {
+    it('a second Ctrl-C reports what is left', async () => {
       const running = cluster.run(['proxmox', 'vm', 'create', 'web', 'ubuntu-22.04', ...NEVER])
       interrupt(running, 'SIGINT', (path) => {
         if (!path.endsWith('/status/current') || !names().includes('web')) return false

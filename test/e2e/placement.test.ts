@@ -32,7 +32,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     const api = (verb: string, where: string, ...data: string[]) =>
       cluster.run(['proxmox', 'api', verb, where, ...data.flatMap((one) => ['-d', one]), '--json'])
 
-    it('names each node, with points or with the reason', async () => {
+    it('placement lists each node with its score or the reason for its rejection', async () => {
       const {exitCode, result} = await explain('git')
       expect(exitCode).to.equal(0)
       const {guest, ranked, rejected} = result
@@ -52,7 +52,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(named.stdout).to.equal('pve2\n')
     })
 
-    it('says what holds a guest, and that copying its disks frees it', async () => {
+    it('placement explains what binds a guest to its node, and that copying its disks frees it', async () => {
       const held = await explain('db')
       expect(held.result.node).to.equal('pve1')
       expect(held.result.rejected[0].reason).to.equal(
@@ -62,7 +62,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(free.result.ranked.map(({node}: Ranked) => node)).to.include('pve2')
     })
 
-    it('honours a node or fails', async () => {
+    it('placement uses the requested node or fails', async () => {
       expect((await explain('git', '--to', 'pve1')).result).to.include({node: 'pve1', reason: 'requested with --to'})
       const refused = await explain('git', '--to', 'pve3')
       expect(refused.exitCode).to.equal(8)
@@ -72,7 +72,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect((await explain('git', '--to', 'pve9')).exitCode).to.equal(5)
     })
 
-    it('knows what HA wants', async () => {
+    it('placement follows legacy HA groups', async () => {
       await api('post', '/cluster/ha/resources', 'sid=vm:101', ...(pveVersion === '8.4' ? [] : ['failback=1']))
       if (pveVersion === '8.4') {
         await api('post', '/cluster/ha/groups', 'group=home', 'nodes=pve2', 'restricted=1')
@@ -96,7 +96,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       await api('delete', '/cluster/ha/resources/vm:101')
     })
 
-    it('says what making a guest would do', async () => {
+    it('placement explains where a new guest would go', async () => {
       const file = path.join(folder, 'web.yaml')
       writeFileSync(file, 'name: web\ntemplate: ubuntu-22.04\nmemory: 2048\n')
       const {result} = await explain('-f', file)
@@ -110,7 +110,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         .and.to.contain(`web: on ${result[0].node} (`)
     })
 
-    it('puts one guest of a class on each node, as many as the class says', async () => {
+    it('placement spreads the guests of a class over the nodes', async () => {
       const withClass = (more: string) =>
         writeFileSync(
           path.join(folder, 'homelab.yaml'),
@@ -133,7 +133,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect((await create()).result).to.include({node: 'pve3'})
     })
 
-    it('picks VMIDs from the range of a class, and makes no more guests than it has numbers', async () => {
+    it('placement picks VMIDs from the range of a class, and fails when the range is used up', async () => {
       const classes = 'machineClasses:\n  cp: {storage: local-lvm, memory: 512, vmids: 8000-8001}\n'
       writeFileSync(path.join(folder, 'homelab.yaml'), classes)
       const create = async (name: string, ...argv: string[]) => {
@@ -155,7 +155,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       for (const vmid of ['8000', '8001', '900']) await cluster.run(['proxmox', 'vm', 'delete', vmid, '--yes'])
     })
 
-    it('counts memory for new guests as for those that move', async () => {
+    it('placement counts memory the same way for new and migrating guests', async () => {
       const create = (...argv: string[]) =>
         cluster.run(['proxmox', 'vm', 'create', 'big', 'ubuntu-22.04', '--dry-run', '--json', ...argv])
       const refused = await create('--memory-ceiling', '10')
@@ -166,7 +166,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect((await create('--memory', '60GiB', '--memory-ceiling', '500')).exitCode).to.equal(0)
     })
 
-    it('wants one guest or a file', async () => {
+    it('placement explain needs one guest or a file', async () => {
       expect((await explain()).exitCode).to.equal(2)
       expect((await explain('git', '-f', 'x.yaml')).exitCode).to.equal(2)
       expect((await explain('nobody')).exitCode).to.equal(5)
@@ -184,13 +184,13 @@ describe('placement explain, on Proxmox VE 9.2 that still has the HA groups of o
   })
   after(() => cluster.stop())
 
-  it('knows what HA wants', async () => {
+  it('placement follows legacy HA groups', async () => {
     const {exitCode, json} = await cluster.run(['proxmox', 'placement', 'explain', 'git', '--json'])
     expect(exitCode).to.equal(0)
     expect(json().rejected.find(({node}: Ranked) => node === 'pve1').reason).to.equal('HA rule home keeps it on pve2')
   })
 
-  it('moves nothing against it', async () => {
+  it('no migration violates a legacy HA group', async () => {
     cluster.requests.length = 0
     const {exitCode, json} = await cluster.run(['proxmox', 'vm', 'migrate', 'git', '--to', 'auto', '--json'])
     expect(exitCode).to.equal(8)
@@ -198,7 +198,7 @@ describe('placement explain, on Proxmox VE 9.2 that still has the HA groups of o
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
-  it('says so where somebody asks for the rules', async () => {
+  it('listing the HA rules reports that the cluster still uses groups', async () => {
     const {exitCode, json} = await cluster.run(['proxmox', 'api', 'get', '/cluster/ha/rules', '--json'])
     expect([exitCode, json().error.code]).to.deep.equal([8, 'not-supported'])
     expect(json().error.message).to.contain('ha groups have not been migrated yet')

@@ -12,7 +12,7 @@ for (const pveVersion of RELEASES) {
     })
     after(() => cluster.stop())
 
-    it('are listed with their comments and the number of their members', async () => {
+    it('pools are listed with their comments and member counts', async () => {
       await cluster.run(['proxmox', 'api', 'put', '/pools/lab', '-d', 'vms=100,200', '-d', 'storage=nas'])
       const {exitCode, json} = await cluster.run(['proxmox', 'pool', 'list', '--json'])
       expect(exitCode).to.equal(0)

@@ -21,7 +21,7 @@ describe('power', () => {
     ['vm', 'scratch', 'db'],
     ['lxc', 'playground', 'dns'],
   ] as const) {
-    it(`${noun}: starts and stops, and a state that is reached already is success`, async () => {
+    it(`${noun}: starts and stops, and succeeds if the state is already reached`, async () => {
       const started = await run(noun, 'start', stopped)
       expect(started.exitCode).to.equal(0)
       expect(started.result).to.include({name: stopped, status: 'running', changed: true})
@@ -48,7 +48,7 @@ describe('power', () => {
       expect((await run(noun, 'delete', running, '--yes', '--force')).exitCode).to.equal(0)
     })
 
-    it(`${noun}: works on a selection, and says what became of each`, async () => {
+    it(`${noun}: works on a selection, and reports each result`, async () => {
       const {exitCode, result} = await run(noun, 'stop', '--all', '--yes')
       expect(exitCode).to.equal(0)
       expect(result.summary.failed).to.equal(0)
@@ -72,7 +72,7 @@ describe('power', () => {
     }
   }
 
-  it('names the shutdown that keeps everything else waiting', async () => {
+  it('names the shutdown task that blocks other operations', async () => {
     cluster.simulator.world.store.of('guests').update(100, {behaviour: {}})
     const {upid} = (await run('vm', 'shutdown', 'db', '--no-wait')).result
     const {exitCode, result} = await run('vm', 'reboot', 'db')
@@ -101,7 +101,7 @@ describe('power', () => {
     expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
   })
 
-  it('plans what is so already as such, and refuses in a plan what it refuses otherwise', async () => {
+  it('a dry run reports guests that are already in the state, and has the same refusals', async () => {
     const {results} = (await run('vm', 'start', 'db', 'scratch', '--dry-run')).result
     expect(results[0]).to.include({dryRun: true, name: 'db', status: 'running', changed: false})
     expect(results[1]).to.include({dryRun: true, name: 'scratch', status: 'stopped', changed: true})
@@ -119,7 +119,7 @@ describe('power', () => {
     expect(renamed.stdout + renamed.stderr).to.equal('no VM has the tag nobody\n')
   })
 
-  it('says what goes on when it does not wait for several', async () => {
+  it('--no-wait lists the running tasks of several guests', async () => {
     const argv = ['proxmox', 'vm', 'stop', 'db', 'git', 'scratch', '--no-wait']
     const {exitCode, stdout, stderr} = await cluster.run(argv)
     expect(exitCode).to.equal(0)
@@ -135,13 +135,13 @@ describe('power', () => {
     expect(result.summary).to.deep.equal({ok: 2, failed: 0})
   })
 
-  it('says how to go on where nothing runs that could reboot', async () => {
+  it('rebooting a stopped guest prints the next step', async () => {
     const stopped = await run('lxc', 'reboot', 'playground')
     expect(stopped.exitCode).to.equal(6)
     expect(stopped.result.error.hint).to.equal('Start it first: homelab proxmox lxc start playground')
   })
 
-  it('plans what nothing that runs would be answered', async () => {
+  it('a dry run predicts the result for stopped guests', async () => {
     for (const words of [
       ['vm', 'reboot', 'scratch'],
       ['vm', 'reset', 'scratch'],
@@ -234,7 +234,7 @@ describe('power of several guests', () => {
       .and.to.contain('without a startup order: 2')
   })
 
-  it('waits for nothing that was running already, and asks no configuration with --no-order or of one', async () => {
+  it('skips the delay of running guests, and reads no startup order with --no-order or for one guest', async () => {
     startup(100, 'order=1,up=600')
     expect((await run('vm', 'start', 'db', 'scratch')).result.summary).to.deep.equal({ok: 2, failed: 0})
     const configs = () => cluster.requests.filter(({path}) => path.endsWith('/config')).length
@@ -268,7 +268,7 @@ describe('power of several guests', () => {
     expect(cluster.requests.every(({method}) => method === 'GET')).to.equal(true)
   })
 
-  it('follows a guest that moves between the look and the call, and says where it is', async () => {
+  it('follows a guest that migrates between the check and the request, and reports its node', async () => {
     const guests = cluster.simulator.world.store.of('guests')
     const move = (vmid: number, when: string) => {
       cluster.meddle = ({method, path}) => {
@@ -285,7 +285,7 @@ describe('power of several guests', () => {
     expect((await run('lxc', 'stop', 'proxy')).result).to.include({node: 'pve1', status: 'stopped', changed: true})
   })
 
-  it('takes it for done when somebody else was quicker', async () => {
+  it('succeeds if someone else has already changed the power state', async () => {
     const guests = cluster.simulator.world.store.of('guests')
     cluster.meddle = ({method}) => {
       if (method === 'POST') guests.update(200, {run: undefined})
@@ -306,13 +306,13 @@ describe('power of a guest under HA', () => {
 
   afterEach(() => cluster.stop())
 
-  it("stops without overruling shutdowns, which are the HA manager's business", async () => {
+  it('stopping an HA guest does not overrule shutdowns', async () => {
     await cluster.run(['proxmox', 'api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:100'])
     const {json} = await cluster.run(['proxmox', 'vm', 'stop', 'db', '--no-wait', '--json'])
     expect(json().upid).to.contain(':hastop:')
   })
 
-  it('waits for the state, not for the task that only queues the wish', async () => {
+  it('waits for the state of an HA guest, not for the task that queues the request', async () => {
     const run = async (...argv: string[]) => (await cluster.run(['proxmox', ...argv, '--json'])).json()
     await run('api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:103', '-d', 'state=stopped')
     const started = await run('vm', 'start', 'scratch', '--poll-interval', '100ms')

@@ -33,7 +33,7 @@ for (const pveVersion of RELEASES) {
     const status = async () => (await cluster.run(['proxmox', 'cluster', 'status', '--json'])).json()
     const off = (node: string) => cluster.run(['proxmox', 'node', 'shutdown', node, '--no-wait', '--yes', '--json'])
 
-    it('counts as one vote that splits a tie', async () => {
+    it('a quorum device counts as one tie-breaking vote', async () => {
       await start(pair)
       expect(await status()).to.deep.include({
         quorate: true,
@@ -46,7 +46,7 @@ for (const pveVersion of RELEASES) {
       expect(stdout).to.contain('quorum device 192.0.2.9:5403: connected, 1 vote (Fifty-Fifty split)')
     })
 
-    it('lets one of two nodes go', async () => {
+    it('a quorum device lets one of two nodes shut down', async () => {
       await start(pair)
       const done = await off('pve2')
       expect(done.exitCode, done.stdout).to.equal(0)
@@ -57,7 +57,7 @@ for (const pveVersion of RELEASES) {
       expect(next.exitCode, next.stdout).to.equal(0)
     })
 
-    it('is expected also where nobody reaches it', async () => {
+    it('an unreachable quorum device still counts as an expected vote', async () => {
       await start(alone)
       const {quorumDevice, remarks, votes} = await status()
       expect(votes).to.deep.equal({total: 3, online: 2, needed: 2})
@@ -73,7 +73,7 @@ for (const pveVersion of RELEASES) {
       expect((await status()).quorate).to.equal(false)
     })
 
-    it('keeps the last node quorate where it counts for the others', async () => {
+    it('a quorum device keeps the last node quorate if it votes for that node', async () => {
       await start(lastMan)
       expect((await status()).quorumDevice).to.include({algorithm: 'LMS', votes: 2})
       await cluster.simulator.powerOff('pve3')
@@ -82,7 +82,7 @@ for (const pveVersion of RELEASES) {
       expect(await status()).to.deep.include({quorate: true, votes: {total: 5, online: 3, needed: 3}})
     })
 
-    it('is none for a login that may not read it', async () => {
+    it('a quorum device is ignored for a login that may not read it', async () => {
       await start(pair)
       cluster.meddle = ({path}) =>
         path === '/cluster/config/qdevice'

@@ -45,7 +45,7 @@ for (const pveVersion of RELEASES) {
       expect((await cluster.run(argv)).exitCode).to.equal(0)
     }
 
-    it('plans without sending, moves what it planned, and finds nothing more to do', async () => {
+    it('rebalance has a dry run, applies its plan, and is then balanced', async () => {
       const sent = writes()
       const plan = await rebalance('--dry-run')
       expect(plan.exitCode, plan.stdout).to.equal(0)
@@ -69,7 +69,7 @@ for (const pveVersion of RELEASES) {
       expect((await cluster.run(['proxmox', 'rebalance'])).stdout).to.contain('balanced: ')
     })
 
-    it('shows the plan before it asks, and names --yes where nobody can be asked', async () => {
+    it('rebalance shows the plan before it asks, and names --yes without a terminal', async () => {
       const sent = writes()
       const requested = await cluster.run(['proxmox', 'rebalance', '--no-input'])
       expect(requested.exitCode).to.equal(2)
@@ -78,7 +78,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.equal(sent)
     })
 
-    it('moves no more guests than it may', async () => {
+    it('rebalance respects the limit on migrations', async () => {
       await crowd()
       const all: {moves: Move[]} = (await rebalance('--dry-run', '--with-local-disks')).json()
       expect(all.moves.length).to.be.greaterThan(1)
@@ -117,8 +117,8 @@ for (const pveVersion of RELEASES) {
   })
 }
 
-describe('rebalance of a server that stands alone', () => {
-  it('says that there is nowhere to move to', async () => {
+describe('rebalance on a standalone node', () => {
+  it('rebalance reports that there is no other node', async () => {
     const cluster = await startCluster({fixture: 'empty'})
     const refused = await cluster.run(['proxmox', 'rebalance', '--json'])
     expect(refused.exitCode).to.equal(8)

@@ -27,7 +27,7 @@ for (const pveVersion of RELEASES) {
       ['vm', 'scratch', 103],
       ['lxc', 'playground', 202],
     ] as const) {
-      it(`${noun}: renames, and says when another bears the name`, async () => {
+      it(`${noun}: renames a guest, and reports a name that is taken`, async () => {
         const {exitCode, result} = await run([noun, 'rename', name, 'attic'])
         expect(exitCode, JSON.stringify(result)).to.equal(0)
         expect(result).to.include({vmid, name: 'attic', previousName: name, changed: true})
@@ -49,7 +49,7 @@ for (const pveVersion of RELEASES) {
         expect(onlyGets()).to.equal(true)
       })
 
-      it(`${noun}: says what a lock means and how to take it away on the node`, async () => {
+      it(`${noun}: explains a lock, and how to remove it on the node`, async () => {
         expect((await run([noun, 'unlock', name])).result).to.include({changed: false})
         lock(vmid, 'backup')
         const {result} = await run([noun, 'unlock', name, '--yes'])
@@ -77,7 +77,7 @@ for (const pveVersion of RELEASES) {
       expect(cluster.simulator.world.store.of('guests').get(103)!.config).not.to.have.property('lock')
     })
 
-    it('leaves the lock of a task that runs, and that of a hibernated VM', async () => {
+    it('keeps the lock of a running task and of a hibernated VM', async () => {
       lock(103, 'suspended')
       expect((await run(['vm', 'unlock', 'scratch', '--yes'])).result.error.hint).to.contain('vm resume')
       lock(103, 'backup')

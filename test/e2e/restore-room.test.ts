@@ -21,7 +21,7 @@ describe('a restore to a thin storage that is almost full', () => {
     storages.put('local-lvm', {...thin, usedBytes: thin.totalBytes! - free * GIB})
   }
 
-  it('may promise more than there is, but not if the archive alone is larger', async () => {
+  it('a restore may overprovision a thin storage, unless the archive alone is too large', async () => {
     const {sizeBytes} = await done('backup', 'run', 'git', '--storage', 'nas')
     const copy = ['backup', 'restore', 'git@latest', '--as', 'copy', '--node', 'pve2', '--storage', 'local-lvm']
     leave(sizeBytes / GIB + 1)
@@ -30,7 +30,7 @@ describe('a restore to a thin storage that is almost full', () => {
     expect((await refused(8, ...copy)).message).to.contain('free')
   })
 
-  it('is not made in place of a container either, whose old volumes are deleted last', async () => {
+  it('a container is not restored in place without space, because its old volumes are deleted last', async () => {
     await done('backup', 'run', 'proxy', '--storage', 'nas')
     leave(1)
     const restore = ['backup', 'restore', 'proxy@latest', '--in-place', '--stop', '--yes', '--storage', 'local-lvm']

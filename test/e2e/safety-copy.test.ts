@@ -25,7 +25,7 @@ for (const storage of ['nas', 'pbs'] as const) {
     }
     const restore = (backup: string) => done('backup', 'restore', backup, '--in-place', '--stop', '--yes')
 
-    it('is never what somebody means who names no volume', async () => {
+    it('the safety copy is never chosen by default', async () => {
       const {volume} = await done('backup', 'run', 'git', '--storage', storage)
       for (let attempt = 0; attempt < 2; attempt++) {
         spoil()
@@ -55,7 +55,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       expect(copies[0].notes).to.equal(`safety copy of git before restoring ${volume}`)
     })
 
-    it('comes back by its volume, as the output says, and goes when it is deleted', async () => {
+    it('the safety copy can be restored and deleted by its volume ID', async () => {
       await done('backup', 'run', 'git', '--storage', storage)
       spoil()
       const argv = ['proxmox', 'backup', 'restore', 'git@latest', '--in-place', '--stop', '--yes']
@@ -69,7 +69,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       expect(JSON.stringify(await done('backup', 'list', 'git'))).not.to.contain(`"volume":"${volume}"`)
     })
 
-    it('is not what somebody means when there is nothing else either', async () => {
+    it('the safety copy is not chosen even if it is the only backup', async () => {
       const {volume} = await done('backup', 'run', 'git', '--storage', storage)
       const {safetyCopy} = await restore(volume)
       await done('backup', 'delete', volume, '--yes')
@@ -91,7 +91,7 @@ describe('the safety copy of a container', () => {
   const {done, refused, volumes} = stepsOn(() => cluster)
   const restore = ['backup', 'restore', 'proxy@latest', '--in-place', '--stop', '--yes']
 
-  it('has to include all volumes that the restore deletes', async () => {
+  it('the safety copy must include all volumes that the restore deletes', async () => {
     await done('backup', 'run', 'proxy', '--storage', 'nas')
     await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
     const error = await refused(8, ...restore)
@@ -104,7 +104,7 @@ describe('the safety copy of a container', () => {
     expect((await done(...restore)).safetyCopy).to.have.property('volume')
   })
 
-  it('can be left out to delete volumes without backups', async () => {
+  it('the safety copy can be skipped to delete volumes without backups', async () => {
     await done('backup', 'run', 'proxy', '--storage', 'nas')
     await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
     await done(...restore, '--no-safety-copy')

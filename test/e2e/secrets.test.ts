@@ -58,7 +58,7 @@ describe('secrets', () => {
       .map((entry) => path.join(entry.parentPath, entry.name))
   }
 
-  it('appear in no output, no process list and no file but the one that keeps them', async () => {
+  it('secrets appear in no output, no process list and no file except their own', async () => {
     const {simulator, env} = cluster
     const secret = simulator.tokenSecret
     const create = ['proxmox', 'vm', 'create', 'web', 'ubuntu-22.04', '--debug']
@@ -110,7 +110,7 @@ describe('secrets', () => {
     expect(fs.statSync(keepers[0]!).mode & 0o777).to.equal(0o600)
   })
 
-  it('do not show in the simulator, neither in its process nor in its files beyond its own', async () => {
+  it('secrets appear in neither the process nor the files of the simulator', async () => {
     const started = await homelab(['simulator', 'start', '--name', 's', '--speed', 'instant', '--json', '--debug'])
     try {
       expect(started.exitCode, started.output).to.equal(0)

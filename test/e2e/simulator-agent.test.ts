@@ -16,7 +16,7 @@ describe('the agent of a simulated guest over HTTPS', () => {
 
   const ask = (verb: string, path: string, params = '') => clientOf(simulator).ask(verb, `${AGENT}/${path}`, params)
 
-  it('tells the end of a program once', async () => {
+  it('the agent reports the exit of a program only once', async () => {
     const words = ['sh', '-c', 'echo healthy; exit 3'].map((word) => `command=${encodeURIComponent(word)}`)
     const {pid} = (await ask('POST', 'exec', words.join('&'))).data
     expect((await ask('GET', 'exec-status', `pid=${pid}`)).data).to.deep.equal({exited: 1, exitcode: 0})
@@ -26,7 +26,7 @@ describe('the agent of a simulated guest over HTTPS', () => {
     })
   })
 
-  it('has no words for a program that does not exist, as a whole command line does not', async () => {
+  it('the agent gives no details for a missing program', async () => {
     const answer = await ask('POST', 'exec', 'command=/bin/echo+a+b')
     expect(answer).to.include({status: 596, reason: 'Broken pipe', text: ''})
     expect(answer.data).to.equal(undefined)
@@ -46,7 +46,7 @@ describe('a simulated agent that refuses', () => {
   const refuse = (command: string, text?: string) =>
     simulator.faults.add({kind: 'agent-refusal', vmid: 100, command, ...(text !== undefined && {text})})
 
-  it('says so in an answer that looks like a good one', async () => {
+  it('a refusing agent returns its error in a successful response', async () => {
     await refuse('fsfreeze-freeze')
     const desc = 'Command guest-fsfreeze-freeze has been disabled: the command is not allowed'
     const answer = await ask('POST', 'fsfreeze-freeze')
@@ -60,7 +60,7 @@ describe('a simulated agent that refuses', () => {
     expect((await ask('POST', 'fsfreeze-freeze')).data.result).to.be.a('number')
   })
 
-  it('fails what Proxmox VE looks into itself', async () => {
+  it('a refusing agent fails the calls whose result Proxmox VE checks', async () => {
     await refuse('exec')
     await refuse('file-open')
     await refuse('set-user-password', 'child process has failed to set user password')
@@ -76,7 +76,7 @@ describe('a simulated agent that refuses', () => {
     ])
   })
 
-  it('does next to nothing while its file systems stand still', async () => {
+  it('a frozen agent refuses almost every command', async () => {
     await ask('POST', 'fsfreeze-freeze')
     const refused = await ask('GET', 'get-osinfo')
     expect(refused.data.result.error.desc).to.equal(
@@ -96,7 +96,7 @@ describe('a simulated error that is not ASCII', () => {
   })
   after(() => simulator.stop())
 
-  it('is never said: the answer breaks off after five seconds', async () => {
+  it('a non-ASCII error is never sent, and the response breaks off after five seconds', async () => {
     let isOver = false
     const volume = 'local:backup/grün'
     const asking = clientOf(simulator).ask('GET', '/nodes/pve1/vzdump/extractconfig', {volume})

@@ -78,7 +78,7 @@ describe('logins in a cluster', () => {
 
   // n2 is forwarded to, n3 has no power
   for (const node of ['n1', 'n2', 'n3'])
-    it(`refuses what is no login three seconds late, for a call of ${node}`, async () => {
+    it(`an invalid login is refused after three seconds, for a call to ${node}`, async () => {
       const path = `/nodes/${node}/qemu`
       const {Cookie} = ticket()
       const wrong = ROOT.replace(/.$/, '2')
@@ -99,7 +99,7 @@ describe('logins in a cluster', () => {
     })
 
   for (const node of ['n1', 'n2', 'n3'])
-    it(`says at once what somebody may not do on ${node}`, async () => {
+    it(`a missing privilege on ${node} is reported at once`, async () => {
       const reply = await ask('n1', 'GET', `/nodes/${node}/status`, token(WEAK))
       expect([reply.status, reply.message]).to.deep.equal([
         403,
@@ -107,7 +107,7 @@ describe('logins in a cluster', () => {
       ])
     })
 
-  it('says at once what the node of the call itself forbids', async () => {
+  it('a refusal by the connected node is reported at once', async () => {
     const created = await ask('n1', 'POST', '/nodes/n2/qemu', token(ROOT), {vmid: '100'})
     expect(created.status).to.equal(200)
     await simulator.advance(5)
@@ -121,7 +121,7 @@ describe('logins in a cluster', () => {
     expect([reply.status, reply.reason]).to.deep.equal([403, 'Permission check failed (/vms/100, VM.Config.Memory)'])
   })
 
-  it('knows tickets and tokens on every node, whichever made them', async () => {
+  it('tickets and tokens are valid on every node', async () => {
     const {Cookie, csrf} = ticket()
     for (const via of ['n1', 'n2']) {
       expect((await ask(via, 'GET', '/nodes/n2/qemu', token(ROOT))).status).to.equal(200)
@@ -131,7 +131,7 @@ describe('logins in a cluster', () => {
     }
   })
 
-  it('passes a call on to the dead node only after it has been allowed', async () => {
+  it('a call is forwarded to a dead node only after the permission check', async () => {
     const [refusal] = await answers(() => [ask('n1', 'GET', '/nodes/n3/qemu', token(ROOT))])
     expect(refusal!.answer).to.equal('595 No route to host')
   })

@@ -63,7 +63,7 @@ describe('websockets of the simulator', () => {
     return {socket, closed, sees, received: () => received.toString('latin1'), upid, login: `${user}:${ticket}\n`}
   }
 
-  it('are opened by a handshake, answer pings, and close without a close frame', async () => {
+  it('websockets open with a handshake, answer pings, and close without a close frame', async () => {
     const {closed, login, received, sees, socket, upid} = await open()
     await sees('\r\n\r\n')
     expect(received()).to.match(/^HTTP\/1\.1 101 Switching Protocols\r\n/)
@@ -89,7 +89,7 @@ describe('websockets of the simulator', () => {
     ['an unknown kind of frame', frame(Buffer.from('2'), {first: 0x83})],
   ]
   for (const [what, bytes] of refused) {
-    it(`are closed at ${what}`, async () => {
+    it(`a websocket is closed at ${what}`, async () => {
       const {closed, login, sees, socket} = await open()
       socket.write(frame(Buffer.from(login)))
       await sees('OK')
@@ -98,7 +98,7 @@ describe('websockets of the simulator', () => {
     })
   }
 
-  it('take 128 KiB', async () => {
+  it('a websocket accepts 128 KiB', async () => {
     const {login, sees, socket} = await open()
     socket.write(frame(Buffer.from(login)))
     await sees('OK')
@@ -115,7 +115,7 @@ describe('websockets of the simulator', () => {
     [{'Sec-WebSocket-Protocol': 'chat'}, "unsupported websocket-protocol protocol 'chat'"],
     [{'Sec-WebSocket-Key': ''}, 'missing websocket-key'],
   ] as const) {
-    it(`are not opened: ${text}`, async () => {
+    it(`a websocket is refused: ${text}`, async () => {
       const {closed, received} = await open(headers as unknown as Record<string, string>)
       await closed
       expect(received()).to.match(/^HTTP\/1\.1 501 /)
@@ -123,7 +123,7 @@ describe('websockets of the simulator', () => {
     })
   }
 
-  it('are not opened for those who may not, and are an answer like any without an upgrade', async () => {
+  it('a websocket is refused without permission, and is an ordinary request without an upgrade', async () => {
     const {closed, received} = await open({Authorization: ''})
     await closed
     expect(received()).to.match(/^HTTP\/1\.1 401 No ticket\r\n/)

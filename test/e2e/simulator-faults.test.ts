@@ -27,7 +27,7 @@ describe('simulator fault commands', () => {
     run('simulator', ...verb.split(' '), '--name', 'test', '--json', ...argv)
   const status = () => run('proxmox', 'cluster', 'status', '--json')
 
-  it('makes requests of a running simulator go wrong, and ends it', async () => {
+  it('injects a fault into a running simulator, and removes it', async () => {
     const added = await simulator('fault add', 'fail', '--path', '/cluster/status', '--text', 'no luck', '--always')
     expect(added.json()).to.deep.equal({
       id: 'f1',
@@ -63,7 +63,7 @@ describe('simulator fault commands', () => {
     expect((await simulator('fault list')).json()).to.deep.equal([])
   })
 
-  it('refuses what is not possible with the exit code of its kind', async () => {
+  it('refuses an impossible fault with the matching exit code', async () => {
     const exits = [
       await simulator('fault add', 'lock', '--vmid', '999999'),
       await simulator('fault add', 'lock'),
@@ -75,7 +75,7 @@ describe('simulator fault commands', () => {
     expect((await run('simulator', 'fault', 'list', '--name', 'nobody')).exitCode).to.equal(5)
   })
 
-  it('undoes after kill -9 what a fault did to the cluster', async () => {
+  it("a fault's effect on the cluster is undone after kill -9", async () => {
     await simulator('fault add', 'node-offline', '--node', 'pve2')
     expect((await simulator('status')).json().nodes).to.have.keys('pve1', 'pve3')
     process.kill((await simulator('status')).json().pid, 'SIGKILL')
@@ -97,7 +97,7 @@ describe('simulator faults over HTTPS', () => {
       () => true,
     )
 
-  it('acts on what it does not answer only when it is told to', async () => {
+  it('an unanswered request takes effect only if the fault specifies that', async () => {
     const {ask} = clientOf(simulator)
     const pools = async () => (await ask('GET', '/pools')).data.map(({poolid}: {poolid: string}) => poolid)
     await simulator.faults.add({kind: 'drop', method: 'POST', path: '/pools'})
@@ -111,7 +111,7 @@ describe('simulator faults over HTTPS', () => {
     expect(await pools()).to.have.members(['two', 'three'])
   })
 
-  it('lets every tenth worker fail to start, whatever it was to do', async () => {
+  it('every tenth worker fails to start, whatever its task', async () => {
     const {ask, exitStatus} = clientOf(simulator)
     await exitStatus((await ask('POST', '/nodes/pve1/qemu', {vmid: '100', memory: '64'})).data)
     await simulator.faults.add({kind: 'worker-fail', every: 10})
@@ -133,7 +133,7 @@ describe('simulator faults over HTTPS', () => {
     expect((await ask('POST', '/nodes/pve1/vzdump', {vmid: '100', storage: 'local'})).message).to.equal(`${text}\n`)
   })
 
-  it('has given the VMID away by then when a guest was to be made', async () => {
+  it('a creation whose worker fails to start has already taken the VMID', async () => {
     const {ask} = clientOf(simulator)
     await simulator.faults.add({kind: 'worker-fail'})
     const create = {vmid: '100', memory: '64'}
@@ -151,7 +151,7 @@ describe('simulator faults over HTTPS', () => {
     expect((await ask('GET', '/access/roles')).status).to.equal(200)
   })
 
-  it('makes tickets worthless and leaves tokens alone', async () => {
+  it('a fault invalidates tickets, but not tokens', async () => {
     const {ask} = clientOf(simulator)
     const login = await ask('POST', '/access/ticket', {username: 'root@pam', password: 'rootpw123'})
     const headers = {Cookie: `PVEAuthCookie=${encodeURIComponent(login.data.ticket)}`}

@@ -32,7 +32,7 @@ describe('simulator commands', () => {
     }
   }
 
-  it('starts, leads a context to it, and stops without a trace', async () => {
+  it('the simulator starts, creates a context, and stops without leftovers', async () => {
     const {json, exitCode} = await start()
     expect(exitCode).to.equal(0)
     const started = json()
@@ -50,7 +50,7 @@ describe('simulator commands', () => {
     expect((await simulator('stop')).json()).to.include({stopped: false})
   })
 
-  it('goes on after kill -9 at the same address, with the same certificate', async () => {
+  it('the simulator restarts after kill -9 with the same address and certificate', async () => {
     const first = (await start()).json()
     process.kill(first.pid, 'SIGKILL')
     while ((await simulator('status')).json().status !== 'crashed');
@@ -59,7 +59,7 @@ describe('simulator commands', () => {
     expect((await run('proxmox', 'node', 'list', '--json')).json()).to.have.length(3)
   })
 
-  it('is fresh after a clean stop only when a fixture is asked for', async () => {
+  it('the simulator resets after a clean stop only if a fixture is given', async () => {
     await start()
     await simulator('stop')
     expect((await start()).json()).to.include({fixture: 'demo', resumed: true})
@@ -67,7 +67,7 @@ describe('simulator commands', () => {
     expect((await start('--fixture', 'empty')).json()).to.include({fixture: 'empty', resumed: false})
   })
 
-  it('is left alone by a second start, and refuses to become another', async () => {
+  it('a second start keeps the running simulator, and refuses different options', async () => {
     const first = (await start()).json()
     expect((await start()).json()).to.deep.equal(first)
     const other = await start('--fixture', 'recorded')
@@ -91,7 +91,7 @@ describe('simulator commands', () => {
     )
   })
 
-  it('is not what a start left that failed', async () => {
+  it('a failed start leaves no simulator state', async () => {
     const {url} = (await start()).json()
     const other = (...argv: string[]) => run('simulator', 'start', '--name', 'other', '--json', ...argv)
     expect((await other('--port', new URL(url).port)).exitCode).to.equal(1)
@@ -103,7 +103,7 @@ describe('simulator commands', () => {
     expect(started).to.include({pveVersion: '9.2', fixture: 'empty', resumed: false})
   })
 
-  it('says nothing of a file that is no fixture', async () => {
+  it('an invalid fixture file is not quoted in the error', async () => {
     const file = path.join(configDir, 'secret.txt')
     writeFileSync(file, 'hunter2\n')
     const {exitCode, json} = await start('--fixture', file)
@@ -111,14 +111,14 @@ describe('simulator commands', () => {
     expect(json().error.message).to.equal(`${file}: a fixture is a JSON file, and this is none`)
   })
 
-  it('goes to another fixture in place', async () => {
+  it('a running simulator switches to another fixture', async () => {
     const first = (await start()).json()
     const reset = (await simulator('reset', '--fixture', 'recorded')).json()
     expect(reset).to.include({url: first.url, fingerprint: first.fingerprint, pid: first.pid, tokenId: 'root@pam!t1'})
     expect((await run('proxmox', 'node', 'list', '--json')).json()).to.have.length(1)
   })
 
-  it('keeps its files private and free of the secrets it was told', async () => {
+  it('the simulator keeps its files private and free of secrets', async () => {
     await start('--no-context')
     const directory = path.join(configDir, 'state', 'simulators', 'test')
     expect(statSync(directory).mode & 0o777).to.equal(0o700)
@@ -134,7 +134,7 @@ describe('simulator commands', () => {
     expect(existsSync(directory)).to.equal(false)
   })
 
-  it('says why it cannot start', async () => {
+  it('a failed simulator start reports the cause', async () => {
     const {json, exitCode} = await start('--offline', 'nope')
     expect(exitCode).to.equal(1)
     expect(json().error.message).to.contain("the fixture has no node 'nope'")

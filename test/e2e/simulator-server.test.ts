@@ -64,7 +64,7 @@ describe('simulator server', () => {
 
   const api = (path: string, options?: Ask): Promise<Reply> => ask(`/api2/json${path}`, options)
 
-  it('gives a new connection to the first process that answers nothing else', async () => {
+  it('a new connection goes to the first idle worker', async () => {
     const {router} = simulator
     const handle = router.handle.bind(router)
     const workers: (string | undefined)[] = []
@@ -121,7 +121,7 @@ describe('simulator server', () => {
     }
   })
 
-  it('says 401 in the reason phrase alone', async () => {
+  it('a 401 response has only a reason phrase', async () => {
     const reply = await api('/nope', {headers: {}})
     expect([reply.status, reply.reason, reply.body.length, reply.headers['content-type']]).to.deep.equal([
       401,
@@ -213,7 +213,7 @@ describe('simulator server', () => {
     }
   })
 
-  it('compresses what is long for those who accept it', async () => {
+  it('long responses are compressed for clients that accept it', async () => {
     const long = await api('/nodes/pve1/status', {headers: {...ROOT, 'Accept-Encoding': 'gzip'}})
     const short = await api('/version', {headers: {...ROOT, 'Accept-Encoding': 'gzip'}})
     expect([
@@ -225,7 +225,7 @@ describe('simulator server', () => {
     expect(long.headers['content-encoding'] === 'gzip').to.equal(bytes.length > 1024)
   })
 
-  it('sends the journal gzipped, whatever the client takes', async () => {
+  it('the journal is always gzipped', async () => {
     for (const headers of [ROOT, {...ROOT, 'Accept-Encoding': 'identity'}, {...ROOT, 'Accept-Encoding': 'gzip'}]) {
       const reply = await api('/nodes/pve1/journal?lastentries=1', {headers})
       expect(reply.headers).to.include({'content-encoding': 'gzip', 'content-type': 'application/json'})
@@ -251,7 +251,7 @@ describe('simulator server', () => {
     expect(Object.keys(simulator.urls)).to.deep.equal(['pve1'])
   })
 
-  it('is gone for those who talk to a node without power, and starts its guests when it is back', async () => {
+  it('a powered-off node is unreachable, and starts its guests when it returns', async () => {
     await simulator.reset('demo')
     const guests = simulator.world.store.of('guests')
     const isRunning = () => guests.get('202')?.run !== undefined

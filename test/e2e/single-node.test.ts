@@ -59,7 +59,7 @@ const solo: Fixture = {
 }
 
 for (const pveVersion of RELEASES) {
-  describe(`a server that stands alone, Proxmox VE ${pveVersion}`, () => {
+  describe(`a standalone node, Proxmox VE ${pveVersion}`, () => {
     let server: TestCluster
     let folder: string
 
@@ -86,7 +86,7 @@ for (const pveVersion of RELEASES) {
       return {shown: shown.stdout, result: json()}
     }
 
-    it('is no cluster, and has no votes', async () => {
+    it('a standalone node is not a cluster, and has no votes', async () => {
       const {result, shown} = await reported('cluster', 'status')
       expect(shown.split('\n')[0]).to.equal('single server, no cluster')
       expect(shown.split('\n').slice(1).join('\n')).to.not.match(OF_CLUSTERS)
@@ -96,7 +96,7 @@ for (const pveVersion of RELEASES) {
       expect(result.nodes[0]).to.include({node: 'solo', status: 'online'}).and.to.not.have.any.keys('votes')
     })
 
-    it('shows what it has, logs and is set to', async () => {
+    it('a standalone node shows its resources, log and options', async () => {
       const {result} = await reported('cluster', 'resources')
       expect(result.map(({id}: {id: string}) => id)).to.deep.equal([
         'qemu/100',
@@ -136,19 +136,19 @@ for (const pveVersion of RELEASES) {
       expect([updates.exitCode, updates.json()]).to.deep.equal([0, []])
     })
 
-    it('needs no more rights to find out that there is only one', async () => {
+    it('detecting a standalone node needs no extra privileges', async () => {
       const {exitCode, json} = await server.run(['proxmox', 'node', 'show', '--json'], {
         env: {HOMELAB_TOKEN_ID: 'watcher@pve!node', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000009'},
       })
       expect([exitCode, json().node]).to.deep.equal([0, 'solo'])
     })
 
-    it('does not miss corosync, which has nobody to talk to', async () => {
+    it('a standalone node does not report corosync as missing', async () => {
       const {exitCode, json} = await run('node', 'services', '--down', '--json')
       expect([exitCode, json()]).to.deep.equal([0, []])
     })
 
-    it('explains its only choice', async () => {
+    it('placement explains the only node', async () => {
       const {result, shown} = await reported('placement', 'explain', 'db')
       expect(shown)
         .to.contain('db (VM 100): already on the best node, solo (the only node)')
@@ -189,7 +189,7 @@ for (const pveVersion of RELEASES) {
       })
     }
 
-    it('is where its guests are, and cannot be left for others', async () => {
+    it('guests on a standalone node cannot migrate', async () => {
       const same = await run('vm', 'migrate', 'db', '--to', 'solo', '--json')
       expect([same.exitCode, same.json().changed]).to.deep.equal([0, false])
       const elsewhere = await run('lxc', 'migrate', 'dns', '--to', 'pve9', '--restart', '--json')
@@ -197,7 +197,7 @@ for (const pveVersion of RELEASES) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('is awake when it answers, reboots once its guests are down, and is off when it falls silent', async () => {
+    it('a standalone node can be woken, rebooted after its guests stop, and shut down', async () => {
       const awake = await run('node', 'wake', '--json')
       expect([awake.exitCode, awake.json().state]).to.deep.equal([0, 'online'])
       for (const noun of ['vm', 'lxc']) await run(noun, 'shutdown', '--all', '--yes')
@@ -215,7 +215,7 @@ for (const pveVersion of RELEASES) {
 }
 
 describe('nodes in a cluster', () => {
-  it('are named where one of them is meant', async () => {
+  it('node commands need a node name in a cluster', async () => {
     const cluster = await startCluster()
     try {
       for (const verb of ['show', 'drain', 'reboot']) {

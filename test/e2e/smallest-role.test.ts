@@ -35,7 +35,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     after(() => cluster.stop())
 
     for (const [index, command] of COMMANDS.entries()) {
-      it(`is enough for "${command}", but not with one privilege less`, async () => {
+      it(`the smallest role is enough for "${command}", but not with one privilege less`, async () => {
         const name = `role${index}`
         const smallest = await cluster.run(['auth', 'role', command, '--name', name, '--token', TOKEN, '--json'])
         for (const line of smallest.json<{commands: string[]}>().commands) {

@@ -57,7 +57,7 @@ describe('snapshots', () => {
 
   for (const pveVersion of RELEASES) {
     for (const storage of DISK_STORAGES) {
-      it(`${pveVersion}, ${storage}: a VM's are taken, listed, compared, gone back to and deleted`, async () => {
+      it(`${pveVersion}, ${storage}: VM snapshots are created, listed, compared, rolled back and deleted`, async () => {
         await open(storage, pveVersion)
         const taken = await done('create', 'web', 'before', '--description', 'Debian 12 to 13')
         expect(taken).to.deep.include({vmid: 100, name: 'web', snapshot: 'before', ram: false, automatic: false})
@@ -101,7 +101,7 @@ describe('snapshots', () => {
         expect(names(100)).to.deep.equal(storage === 'tank' ? [] : ['after'])
       })
 
-      it(`${pveVersion}, ${storage}: a container's too, where the storage has any`, async () => {
+      it(`${pveVersion}, ${storage}: container snapshots work if the storage supports them`, async () => {
         await open(storage, pveVersion)
         if (storage === 'files') {
           const error = await refused(8, 'create', 'dns', 'before')
@@ -124,7 +124,7 @@ describe('snapshots', () => {
       })
     }
 
-    it(`${pveVersion}: brings a VM back into the state it was found in, with and without its memory`, async () => {
+    it(`${pveVersion}: a rollback keeps the VM's power state, with and without its memory`, async () => {
       await open('files', pveVersion)
       expect(await done('create', 'db', 'warm', '--ram')).to.include({ram: true, status: 'running'})
       await done('create', 'db', 'cold')
@@ -146,7 +146,7 @@ describe('snapshots', () => {
     })
   }
 
-  it('shows them as a tree, as a table and as names', async () => {
+  it('shows snapshots as a tree, as a table and as names', async () => {
     await open()
     put(
       100,
@@ -181,7 +181,7 @@ describe('snapshots', () => {
     expect(shown.stdout).to.contain('memory:').and.to.contain('the current state').and.to.contain('cores: 1')
   })
 
-  it('refuses what cannot be, before anything is sent', async () => {
+  it('refuses invalid snapshot operations before any request', async () => {
     await open()
     await done('create', 'web', 'before')
     expect((await refused(6, 'create', 'web', 'before')).code).to.equal('already-exists')
@@ -221,14 +221,14 @@ describe('snapshots', () => {
     expect((await refused(6, 'rollback', 'db', 'half', '--yes')).message).to.contain('incomplete')
   })
 
-  it('says which disks have no snapshots', async () => {
+  it('names the disks that do not support snapshots', async () => {
     await open()
     guests().update(200, {config: {...guest(200).config, mp0: '/srv/media,mp=/media'}})
     expect((await refused(8, 'create', 'dns', 'x1')).message).to.contain('mp0 is a directory or device of the node')
     expect((await refused(8, 'create', 'dns', 'x1')).details.disks).to.have.length(1)
   })
 
-  it('refuses to save memory where there is no room for it', async () => {
+  it('refuses to save the memory without enough free space', async () => {
     await open()
     await cluster.simulator.faults.add({kind: 'storage-full', storage: 'thin', freeBytes: 2 ** 20})
     const error = await refused(8, 'create', 'db', 'x1', '--ram')
@@ -236,7 +236,7 @@ describe('snapshots', () => {
     expect(error.hint).to.contain('vmstatestorage')
   })
 
-  it('goes back to the newest only in volume chains', async () => {
+  it('volume chains roll back only to the newest snapshot', async () => {
     await open('files')
     await done('create', 'web', 'first')
     await done('create', 'web', 'second')
@@ -247,7 +247,7 @@ describe('snapshots', () => {
     await done('rollback', 'web', 'second', '--yes')
   })
 
-  it('takes them of several guests, by a pattern, and says what became of each', async () => {
+  it('snapshots several guests by a pattern, and reports each result', async () => {
     await open()
     await done('create', 'web', 'lab-100')
     const {exitCode, result} = await run('create', 'web', 'db', 'dns', '--name', 'lab-{vmid}', '--ram')
@@ -293,7 +293,7 @@ describe('snapshots', () => {
     expect(writes()).to.deep.equal([])
   })
 
-  it('deletes from the middle, of several guests, and passes over those that have none', async () => {
+  it('deletes intermediate snapshots of several guests, and skips guests without them', async () => {
     await open()
     for (const name of ['first', 'second', 'third']) await done('create', 'web', name)
     await done('create', 'db', 'second')
@@ -304,7 +304,7 @@ describe('snapshots', () => {
     expect((await refused(5, 'delete', '--all', 'second', '--yes')).code).to.equal('not-found')
   })
 
-  it('prunes its own by the rules, in the zone of the node, and never what was made by hand', async () => {
+  it("prunes its own snapshots by the rules in the node's time zone, and never manual ones", async () => {
     await open()
     const days = Array.from({length: 10}, (_, index) => `2026-11-${String(index + 1).padStart(2, '0')}`)
     const chain = [...days.map((day) => [`nightly-${day}`, AUTO]), ['by-hand', 'mine']]
@@ -355,7 +355,7 @@ describe('snapshots', () => {
     expect((await done('prune', 'web', '--keep-last', '1')).changed).to.equal(false)
   })
 
-  it('says what a failed deletion or rollback leaves, and how it goes away', async () => {
+  it('reports the leftovers of a failed deletion or rollback, and how to remove them', async () => {
     await open('thin')
     await done('create', 'proxy', 'before')
     const fail = (type: string) => cluster.simulator.faults.add({kind: 'task-fail', type, text: 'lvremove failed'})
@@ -392,7 +392,7 @@ describe('snapshots', () => {
     expect(stdout).to.match(/^UPID:.*:vzsnapshot:200:.*\n$/)
   })
 
-  it('finds out what became of a request whose answer was lost, and sends it once', async () => {
+  it('checks the outcome of a snapshot request whose response was lost, and sends it once', async () => {
     await open()
     for (const [method, argv] of [
       ['POST', ['create', 'web', 'before']],

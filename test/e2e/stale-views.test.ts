@@ -56,7 +56,7 @@ describe('while the list of guests is out of date', () => {
     }
   })
 
-  it('does not take a new guest for the deleted one whose VMID it got', async () => {
+  it('does not mistake a new guest for the deleted one whose VMID it reused', async () => {
     const {vmid} = await run('vm create old ubuntu-22.04')
     cluster.simulator.sendUpdates()
     await run('vm delete old --yes')
@@ -65,7 +65,7 @@ describe('while the list of guests is out of date', () => {
     expect(await run('vm show new')).to.include({vmid, name: 'new'})
   })
 
-  it('goes by the names that guests have now', async () => {
+  it('uses the current names of guests', async () => {
     await run('vm create app ubuntu-22.04')
     cluster.simulator.sendUpdates()
     await run('vm rename app app-old')
@@ -79,7 +79,7 @@ describe('while the list of guests is out of date', () => {
     ).to.deep.equal([[vmid, 'app', 'running']])
   })
 
-  it('changes nothing by a name that a guest had a moment ago, however the command finds guests', async () => {
+  it('no command changes a guest by its previous name', async () => {
     await run('vm rename db db-2')
     cluster.requests.length = 0
     for (const command of CHANGES) {
@@ -89,7 +89,7 @@ describe('while the list of guests is out of date', () => {
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
-  it('knows a template that was made a moment ago', async () => {
+  it('recognizes a template that was just converted', async () => {
     await run('vm create x ubuntu-22.04')
     cluster.simulator.sendUpdates()
     await run('vm template x --yes')
@@ -100,7 +100,7 @@ describe('while the list of guests is out of date', () => {
     ['vm', 'vm create NAME ubuntu-22.04', 'vm clone git NAME'],
     ['lxc', 'lxc create NAME debian-12 --storage local-lvm', 'lxc clone playground NAME'],
   ] as const) {
-    it(`${noun}: finds out who has a name, although the guest got the VMID of a deleted one`, async () => {
+    it(`${noun}: detects a taken name, although the guest reused the VMID of a deleted one`, async () => {
       const named = (command: string, name: string) => command.replace('NAME', name)
       const {vmid} = await run(named(create, 'old'))
       cluster.simulator.sendUpdates()
@@ -218,7 +218,7 @@ describe('while the list of guests is out of date', () => {
     expect((await run('placement explain app')).rejected).to.deep.equal([])
   })
 
-  it('asks each node once who has a name, however many guests there are', async () => {
+  it('checks a name with one request per node, however many guests there are', async () => {
     const asked = async () => {
       await run('vm create one-more --empty --storage nas --dry-run')
       return cluster.requests.filter(({path}) => /^\/nodes\/[^/]+\/(?:qemu|lxc)(?:$|\?|\/)/.test(path)).length
@@ -230,7 +230,7 @@ describe('while the list of guests is out of date', () => {
     expect(await asked()).to.be.at.most(few)
   })
 
-  it('chooses by what guests are now, not by what they were', async () => {
+  it('selectors use the current state of guests', async () => {
     await run('vm create a ubuntu-22.04 --tag batch')
     await run('vm create b ubuntu-22.04 --tag batch')
     cluster.simulator.sendUpdates()
@@ -249,7 +249,7 @@ describe('while the list of guests is out of date', () => {
       expect(await run(command), command).to.include({status: 'paused'})
   })
 
-  it('needs few requests more', async () => {
+  it('refreshing a stale list needs few extra requests', async () => {
     await run('vm create web ubuntu-22.04')
     cluster.simulator.sendUpdates()
     await run('vm create web-2 ubuntu-22.04')
@@ -273,7 +273,7 @@ describe('while the list of guests is out of date', () => {
     await run('vm create other ubuntu-22.04 --node pve1')
   })
 
-  it('does not call the guests of a dead node running', async () => {
+  it('the guests of a dead node are not reported as running', async () => {
     const before: {name: string; node: string}[] = await run('vm list')
     await cluster.simulator.powerOff('pve2')
     await cluster.simulator.advance(30)

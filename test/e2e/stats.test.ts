@@ -27,7 +27,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       return {exitCode, result: json()}
     }
 
-    it('tells what a guest uses now, in bytes and shares', async () => {
+    it("stats shows a guest's current usage in bytes and fractions", async () => {
       const {exitCode, result} = await run('vm', 'stats', 'db')
       expect(exitCode).to.equal(0)
       expect(result).to.include({
@@ -51,7 +51,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(container.result.diskUsedBytes).to.be.greaterThan(0)
     })
 
-    it('tells what it used over time, with gaps where nothing was measured', async () => {
+    it('stats shows the usage over time, with gaps for missing samples', async () => {
       const {result} = await run('vm', 'stats', 'db', '--history')
       expect(result.historySpan).to.equal('hour')
       expect(result.history).to.have.length(POINTS[pveVersion].hour)
@@ -65,7 +65,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(wrong.exitCode).to.equal(2)
     })
 
-    it('has no rates of what does not run', async () => {
+    it('a stopped guest has no rates', async () => {
       const {exitCode, result} = await run('vm', 'stats', 'scratch')
       expect(exitCode).to.equal(0)
       expect(result.status).to.equal('stopped')

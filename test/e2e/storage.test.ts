@@ -20,7 +20,7 @@ describe('storage', () => {
   const by = (key: string, rows: Record<string, unknown>[]) => new Map(rows.map((row) => [row[key], row]))
 
   for (const pveVersion of RELEASES) {
-    it(`${pveVersion}: lists storages of each kind, with what is known of them`, async () => {
+    it(`${pveVersion}: lists storages of each type with their details`, async () => {
       await open(pveVersion)
       const rows = by('storage', await done('storage', 'list'))
       expect([...rows.keys()]).to.deep.equal(['attic', 'files', 'isos', 'nas', 'second', 'tank', 'thin', 'vault'])
@@ -49,7 +49,7 @@ describe('storage', () => {
       expect(cluster.requests.filter(({path}) => path.startsWith('/nodes'))).to.deep.equal([])
     })
 
-    it(`${pveVersion}: shows a definition and what each node makes of it`, async () => {
+    it(`${pveVersion}: shows a storage definition and its status on each node`, async () => {
       await open(pveVersion)
       const names = await cluster.run(['proxmox', 'storage', 'content', 'nas', '-o', 'name'])
       const volumes = await done('storage', 'content', 'nas')
@@ -71,7 +71,7 @@ describe('storage', () => {
       expect(missing.hint).to.contain('Did you mean "nas"?')
     })
 
-    it(`${pveVersion}: lists what lies on directories, LVM-thin, ZFS and backup servers`, async () => {
+    it(`${pveVersion}: lists the contents of directories, LVM-thin, ZFS and backup servers`, async () => {
       await open(pveVersion)
       const files = await done('storage', 'content', 'files')
       const disk = files.find(({vmid}: {vmid?: number}) => vmid === 100)
@@ -110,7 +110,7 @@ describe('storage', () => {
       expect(await done('storage', 'content', 'nas', '--type', 'backup')).to.deep.equal([])
     })
 
-    it(`${pveVersion}: tells what storages are full of, and of whose`, async () => {
+    it(`${pveVersion}: shows storage usage by content type and guest`, async () => {
       await open(pveVersion)
       const storages = await done('storage', 'usage')
       const at = (name: string, node?: string) =>
@@ -144,7 +144,7 @@ describe('storage', () => {
     })
   }
 
-  it('tells what it knows where a storage does not answer, and that it is not all', async () => {
+  it('lists partial results with a warning if a storage does not respond', async () => {
     await open()
     cluster.meddle = ({path}) =>
       path.startsWith('/nodes/pve1/storage/vault/content')
@@ -159,7 +159,7 @@ describe('storage', () => {
     expect(vault.totalBytes).to.equal(8192 * GIB)
   })
 
-  it('says where a storage is not, and that a disabled one holds nothing to be seen', async () => {
+  it('reports nodes without the storage, and that a disabled storage cannot be listed', async () => {
     await open()
     expect(await refused(8, 'storage', 'content', 'second', '--node', 'pve1')).to.deep.include({
       message: 'storage "second" is not available on node pve1, only on pve2',
@@ -170,7 +170,7 @@ describe('storage', () => {
     )
   })
 
-  it('keeps the figures of a dead node to itself', async () => {
+  it('omits the stale usage of a dead node', async () => {
     await open()
     cluster.simulator.world.killNode('pve2')
     cluster.requests.length = 0
@@ -233,7 +233,7 @@ describe('storage', () => {
     ]
 
     for (const pveVersion of RELEASES) {
-      it(`${pveVersion}: adds each type, reads it back, and is content when it is there`, async () => {
+      it(`${pveVersion}: adds each storage type, reads it back, and is idempotent`, async () => {
         await open(pveVersion)
         cluster.simulator.world.store.of('storages').update('tank', {config: {pool: 'tank/vms', content: 'images'}})
         for (const [type, flags, reported] of LIKE) {
@@ -288,7 +288,7 @@ describe('storage', () => {
       })
     }
 
-    it('says which node lacks what a storage is made of', async () => {
+    it('names the node that lacks the pool or folder of a storage', async () => {
       await open()
       await done('storage', 'set', 'tank', '--nodes', 'pve1')
       const {exitCode, result} = await run('storage', 'add', 'zfspool', 'more', '--pool', 'tank')
@@ -303,7 +303,7 @@ describe('storage', () => {
       expect((await run('storage', 'show', 'nothing')).exitCode).to.equal(5)
     })
 
-    it('asks whose certificate a backup server shows, and sends nothing before', async () => {
+    it("asks to confirm a backup server's certificate before any request", async () => {
       await open()
       const {port} = new URL(cluster.simulator.url)
       const flags = ['--server', '127.0.0.1', '--port', port, '--datastore', 'main', '--password-stdin']
@@ -319,7 +319,7 @@ describe('storage', () => {
       expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
     })
 
-    it('refuses what cannot be before anything is sent', async () => {
+    it('refuses an invalid storage before any request', async () => {
       await open('8.4')
       const add = (exitCode: number, ...argv: string[]) => refused(exitCode, 'storage', 'add', ...argv)
       expect((await add(2, 'dir', 'files', '--path', 'srv')).message).to.contain('invalid path "srv"')
@@ -377,7 +377,7 @@ describe('storage', () => {
       expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
     })
 
-    it('looks what became of it where the answer is lost', async () => {
+    it('checks whether a storage was added if the response is lost', async () => {
       await open()
       cluster.meddle = ({method, path}) => (method === 'POST' && path === '/storage' ? {drop: 'after'} : undefined)
       expect(await done('storage', 'add', 'dir', 'x1', '--path', '/x')).to.include({changed: true})
@@ -390,7 +390,7 @@ describe('storage', () => {
     const config = (storage: string) => cluster.simulator.world.store.of('storages').get(storage)?.config
 
     for (const pveVersion of RELEASES) {
-      it(`${pveVersion}: changes what differs, with the digest, and nothing twice`, async () => {
+      it(`${pveVersion}: changes only differing settings, with the digest, and is idempotent`, async () => {
         await open(pveVersion)
         const change = [
           'storage',
@@ -437,7 +437,7 @@ describe('storage', () => {
         expect((await run('storage', 'enable', 'nas', 'nsa')).exitCode).to.equal(9)
       })
 
-      it(`${pveVersion}: removes what nobody needs and leaves alone what somebody does`, async () => {
+      it(`${pveVersion}: removes an unused storage, and refuses one that is in use`, async () => {
         await open(pveVersion)
         const {world} = cluster.simulator
         const inUse = await refused(8, 'storage', 'remove', 'files', '--yes')
@@ -494,7 +494,7 @@ describe('storage', () => {
       })
     }
 
-    it('does not know enough to remove a storage while guests cannot be asked', async () => {
+    it('refuses to remove a storage while its guests cannot be read', async () => {
       await open()
       cluster.simulator.world.killNode('pve2')
       const unknown = await refused(8, 'storage', 'remove', 'nas', '--yes')
@@ -502,14 +502,14 @@ describe('storage', () => {
       expect(unknown.message).to.contain('VM 102 is on pve2, which is offline')
     })
 
-    it('names what stands on a storage', async () => {
+    it('lists what depends on a storage', async () => {
       await open()
       await done('storage', 'add', 'iscsi', 'san', '--portal', '192.0.2.20', '--target', 'iqn.x', '--content', 'none')
       await done('storage', 'add', 'lvm', 'luns', '--vgname', 'luns', '--base', 'san:0.0.1.lun', '--shared')
       expect((await refused(8, 'storage', 'remove', 'san', '--yes')).message).to.contain('storage "luns"')
     })
 
-    it('refuses changes that cannot be, and secrets in the command line', async () => {
+    it('refuses invalid changes, and secrets on the command line', async () => {
       await open()
       const set = (exitCode: number, ...argv: string[]) => refused(exitCode, 'storage', 'set', ...argv)
       expect((await set(8, 'nas', 'export=/elsewhere')).message).to.contain('export of storage "nas" cannot change')

@@ -24,7 +24,7 @@ for (const pveVersion of RELEASES) {
       const tags = async () => (await run('list', name)).result.map(({tag}: {tag: string}) => tag)
       const writes = () => cluster.requests.filter(({method}) => method !== 'GET').length
 
-      it('adds, removes and replaces, and does nothing twice', async () => {
+      it('adds, removes and replaces tags, and is idempotent', async () => {
         const added = await run('add', name, 'c', 'b')
         expect(added.exitCode).to.equal(0)
         expect(added.result.changes).to.deep.equal([{key: 'tags', before: 'a;b', after: 'a;b;c'}])
@@ -44,12 +44,12 @@ for (const pveVersion of RELEASES) {
         expect(await tags()).to.deep.equal([])
       })
 
-      it('knows that the server may spell a tag in small letters', async () => {
+      it('accepts that the server may lowercase a tag', async () => {
         expect((await run('add', name, 'A')).result).to.include({changed: false})
         expect(await tags()).to.deep.equal(['a', 'b'])
       })
 
-      it('works on a selection, where every word is a tag', async () => {
+      it('with a selector, every argument is a tag', async () => {
         const {exitCode, result} = await run('add', '-l', 'status=running', 'x,y', 'z')
         expect(exitCode).to.equal(0)
         expect(result.summary.failed).to.equal(0)
@@ -60,7 +60,7 @@ for (const pveVersion of RELEASES) {
         )
       })
 
-      it('renames a tag wherever it is, and there alone', async () => {
+      it('renames a tag only on the guests that have it', async () => {
         await run('add', '-l', 'status=running', 'a')
         if (noun === 'vm') expect((await run('add', '9000', 'a')).exitCode).to.equal(0)
         const before = (await run('list')).result.find(({tag}: {tag: string}) => tag === 'a')
@@ -82,7 +82,7 @@ for (const pveVersion of RELEASES) {
         expect(writes()).to.equal(sent)
       })
 
-      it('is made anew when another change was quicker, and loses neither', async () => {
+      it('a tag change is retried after a concurrent change, and loses neither', async () => {
         const guest = [...cluster.simulator.world.store.of('guests').values()].find(
           ({config}) => (config['name'] ?? config['hostname']) === name,
         )!

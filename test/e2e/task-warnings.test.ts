@@ -46,7 +46,7 @@ describe('warnings of tasks', () => {
   after(() => cluster.stop())
 
   for (const [type, ...argv] of COMMANDS) {
-    it(`are told by ${argv.slice(0, 4).join(' ')} (${type})`, async () => {
+    it(`task warnings are printed by ${argv.slice(0, 4).join(' ')} (${type})`, async () => {
       await cluster.simulator.faults.add({kind: 'task-warn', type, text: WARNING})
       const {exitCode, json, stderr} = await cluster.run(['proxmox', ...argv, '--json'], {
         runtime: {sleep: (milliseconds) => sleep(milliseconds / 50)},
@@ -58,7 +58,7 @@ describe('warnings of tasks', () => {
     })
   }
 
-  it('are the error where they are not accepted', async () => {
+  it('task warnings are errors if warnings are not accepted', async () => {
     await cluster.simulator.faults.add({kind: 'task-warn', type: 'vzdump', text: WARNING})
     const argv = ['proxmox', 'backup', 'run', 'git', '--storage', 'nas', '--warnings-as-errors']
     const {exitCode, stderr} = await cluster.run(argv)

@@ -33,7 +33,7 @@ for (const pveVersion of RELEASES) {
     }
 
     describe('list', () => {
-      it('is one list of all nodes, newest first, and takes filters', async () => {
+      it('task list merges all nodes, newest first, and accepts filters', async () => {
         await start('lxc', 'playground')
         await start('vm', 'scratch')
         const all = await task('list')
@@ -77,7 +77,7 @@ for (const pveVersion of RELEASES) {
         expect((await task('list', '--limit', '1')).result).to.have.length(1)
       })
 
-      it('tells running ones, and how others ended, also together', async () => {
+      it('task list shows running and finished tasks, separately and together', async () => {
         const upid = await hanging('lxc', 'playground')
         const failed = await failing('the disk is on fire')
         const running = await task('list', '--running')
@@ -91,7 +91,7 @@ for (const pveVersion of RELEASES) {
         await task('stop', upid)
       })
 
-      it('goes on without a node that is offline, and says so; one that was named is a failure', async () => {
+      it('task list skips an offline node with a warning, and fails if that node was named', async () => {
         await start('vm', 'scratch')
         await cluster.simulator.powerOff('pve3')
         const {exitCode, result, stderr} = await task('list')
@@ -106,7 +106,7 @@ for (const pveVersion of RELEASES) {
         expect(unknown.result.error.hint).to.contain('pve3')
       })
 
-      it('says where only the own tasks are told', async () => {
+      it('task list warns if the login sees only its own tasks', async () => {
         await start('vm', 'scratch')
         const own = await cluster.run(['proxmox', 'task', 'list', '--json'], {
           env: {
@@ -136,7 +136,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('log', () => {
-      it('follows until the end, and ends as the task did', async () => {
+      it('task log follows a task, and exits with its result', async () => {
         const good = (await start('vm', 'scratch')).json().task.upid
         const ended = await task('log', good, '--follow')
         expect(ended.exitCode).to.equal(0)
@@ -155,7 +155,7 @@ for (const pveVersion of RELEASES) {
         expect(people.stdout).to.match(/TASK ERROR: the disk is on fire\n$/)
       })
 
-      it('counts warnings as errors where that is asked for', async () => {
+      it('task log treats warnings as errors on request', async () => {
         cluster.simulator.world.tasks.fault = () => ({kind: 'warn', text: 'odd'})
         const {upid} = (await start('vm', 'scratch')).json().task
         expect((await task('log', upid, '--follow')).exitCode).to.equal(0)
@@ -164,7 +164,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('stop', () => {
-      it('stops several, leaves alone what has ended, and says what does not exist', async () => {
+      it('task stop stops several tasks, skips finished ones, and reports unknown ones', async () => {
         const first = await hanging('vm', 'scratch')
         const second = await hanging('lxc', 'playground')
         const gone = (await task('stop', first)).result
@@ -183,7 +183,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('wait', () => {
-      it('acts on none of several where one is no UPID', async () => {
+      it('task wait does nothing if one argument is not a UPID', async () => {
         cluster.requests.length = 0
         for (const verb of ['wait', 'stop']) {
           const {exitCode, json} = await cluster.run(['proxmox', 'task', verb, 'UPID', 'x', '--json'])
@@ -214,7 +214,7 @@ for (const pveVersion of RELEASES) {
         expect(failed.result.error.upid).to.equal(slow)
       })
 
-      it('tells a command of the user how it went, without ever running what the server says', async () => {
+      it("task wait passes the result to a user's command, and never runs text from the server", async () => {
         const bad = await failing('on fire"; touch /tmp/never $(false) `false` | x')
         const command = `printf '%s|' "$HOMELAB_TASK_OUTCOME" "$HOMELAB_TASK_UPIDS" "$HOMELAB_TASK_EXIT_STATUS" "$HOMELAB_TASK_NODE" "$HOMELAB_TASK_TYPE" "$HOMELAB_TASK_ID" "$HOMELAB_TASK_COUNT" "$HOMELAB_TASK_FAILED"`
         const {exitCode, stderr, result} = await task('wait', bad, '--notify-cmd', command)
@@ -225,7 +225,7 @@ for (const pveVersion of RELEASES) {
         )
       })
 
-      it('only warns when that command fails', async () => {
+      it("task wait only warns if the user's command fails", async () => {
         const good = (await start('vm', 'scratch')).json().task.upid
         const {exitCode, stderr, result} = await task(
           'wait',
@@ -240,7 +240,7 @@ for (const pveVersion of RELEASES) {
           .and.match(/warning: .*exit code 3/)
       })
 
-      it('tells it of a timeout too', async () => {
+      it("task wait also passes a timeout to the user's command", async () => {
         const slow = await hanging('vm', 'scratch')
         const {exitCode, stderr} = await task(
           'wait',
@@ -257,7 +257,7 @@ for (const pveVersion of RELEASES) {
     })
 
     describe('why', () => {
-      it('names the lines, the cause and the next command', async () => {
+      it('task why prints the log lines, the cause and the next command', async () => {
         const guests = cluster.simulator.world.store.of('guests')
         const upid = (await start('vm', 'scratch')).json().task.upid
         expect((await task('why', upid)).result).to.deep.include({state: 'ok', lines: [], causes: []})
@@ -276,7 +276,7 @@ for (const pveVersion of RELEASES) {
         )
       })
 
-      it('knows a task that died with its node', async () => {
+      it('task why recognizes a task that died with its node', async () => {
         const upid = await hanging('vm', 'scratch')
         await cluster.simulator.powerOff('pve2')
         const off = await task('why', upid)

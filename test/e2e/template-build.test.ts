@@ -34,7 +34,7 @@ for (const pveVersion of RELEASES) {
     const config = async (vmid: number) => (await run('vm', 'show', String(vmid))).json().config
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
-    it('makes a template of an image, and leaves nothing else', async () => {
+    it('builds a template from an image without leftovers', async () => {
       const {exitCode, json, stderr} = await build('--nodes', 'pve3')
       expect(exitCode, JSON.stringify(json())).to.equal(0)
       expect(json().summary).to.deep.equal({ok: 1, failed: 0})
@@ -62,7 +62,7 @@ for (const pveVersion of RELEASES) {
       expect(clone.json().source).to.include({kind: 'template', vmid: built.vmid})
     })
 
-    it('leaves nothing behind when the image is not what its publisher says', async () => {
+    it('leaves nothing behind if the image does not match its published checksum', async () => {
       web.published = 'f'.repeat(64)
       const before = await vms()
       const {exitCode, json} = await build('--node', 'pve3')
@@ -96,7 +96,7 @@ for (const pveVersion of RELEASES) {
       expect(web.requested).to.have.length(requested)
     })
 
-    it('plans with GET requests alone, and in lines for shells on the nodes', async () => {
+    it('a dry run sends only GET requests, and prints the native commands', async () => {
       const {exitCode, json, stdout} = await build('--disk-size', '8GiB', '--storage', 'local-lvm', '--dry-run')
       expect(exitCode, stdout).to.equal(0)
       const plan = json()
@@ -149,7 +149,7 @@ describe('template build on several nodes', () => {
       .json()
       .flatMap(({volid}: {volid: string}) => (volid.includes(':import/') ? [volid] : []))
 
-  it('makes twins, each with the image downloaded to its node', async () => {
+  it('builds one template per node, each from an image on that node', async () => {
     const {exitCode, json} = await build('--nodes', 'all', '--storage', 'local-lvm')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
     expect(json().summary).to.deep.equal({ok: 3, failed: 0})
@@ -167,7 +167,7 @@ describe('template build on several nodes', () => {
     expect(json().error.message).to.contain('"12345" would be mistaken for a VMID')
   })
 
-  it('makes one where the storage is shared, and says that it is enough', async () => {
+  it('builds one template on shared storage, and reports that it is enough', async () => {
     const {exitCode, json, stderr} = await build('--nodes', 'pve1,pve2', '--storage', 'nas')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
     expect(json().results).to.have.length(1)
@@ -178,7 +178,7 @@ describe('template build on several nodes', () => {
     expect(again.exitCode).to.equal(6)
   })
 
-  it('keeps an image that lay there, or is to stay', async () => {
+  it('keeps an image that already existed or is to be kept', async () => {
     expect((await build('--nodes', 'pve3', '--name', 'a', '--keep-image')).exitCode).to.equal(0)
     const volume = `local:import/${web.file}`
     expect(await images('pve3')).to.deep.equal([volume])
@@ -191,7 +191,7 @@ describe('template build on several nodes', () => {
     expect(web.served).to.equal(1)
   })
 
-  it('removes all of it when a step fails: VM and image', async () => {
+  it('removes the VM and the image if a step fails', async () => {
     const before = await vms()
     const faults: [string, Meddle][] = [
       ['conversion', ({method, path}) => (method === 'POST' && path.endsWith('/template') ? BROKEN : undefined)],
@@ -207,13 +207,13 @@ describe('template build on several nodes', () => {
     }
   })
 
-  it('reads a checksum that stands alone, under whatever name', async () => {
+  it('reads a checksum file with a single entry under any name', async () => {
     const {exitCode, json} = await run('template', 'build', 'other-1', '--nodes', 'pve3', '--poll-interval', '10ms')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
     expect(json().results[0].image.checksum).to.equal(`sha256:${web.sha256}`)
   })
 
-  it('takes a checksum that is given instead, and says when none can be read', async () => {
+  it('uses a given checksum, and reports if none can be read', async () => {
     web.closeLists()
     const missing = await build('--nodes', 'pve3')
     expect(missing.exitCode).to.equal(5)
@@ -223,7 +223,7 @@ describe('template build on several nodes', () => {
     expect(given.exitCode, JSON.stringify(given.json())).to.equal(0)
   })
 
-  it('knows the images of the catalogue', async () => {
+  it('builds from the images in the catalog', async () => {
     const listed = (await run('template', 'catalogue')).json()
     expect(listed.map(({name}: {name: string}) => name)).to.include.members(['lab-1', 'ubuntu-24.04'])
     const unknown = await run('template', 'build', 'ubuntu-24.40')
@@ -233,7 +233,7 @@ describe('template build on several nodes', () => {
 })
 
 describe('template build, on Proxmox VE 7.4', () => {
-  it('is refused before anything is sent', async () => {
+  it('template build is refused on 7.4 before any request', async () => {
     const cluster = await startCluster()
     const body = JSON.stringify({data: {version: '7.4-3', release: '7.4', repoid: '12345678'}})
     cluster.meddle = () => ({answer: {status: 200, reason: 'OK', contentType: 'application/json;charset=UTF-8', body}})

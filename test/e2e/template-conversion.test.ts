@@ -4,7 +4,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
-  describe(`making templates of guests (${pveVersion})`, () => {
+  describe(`converting guests to templates (${pveVersion})`, () => {
     let cluster: TestCluster
 
     beforeEach(async () => {
@@ -23,7 +23,7 @@ for (const pveVersion of RELEASES) {
       ['vm', 'scratch', 'git', 'qmtemplate'],
       ['lxc', 'playground', 'proxy', 'vztemplate'],
     ] as const) {
-      it(`${noun}: converts, reads back, and does nothing twice`, async () => {
+      it(`${noun}: converts a guest, verifies the result, and is idempotent`, async () => {
         expect((await run(noun, 'template', stopped)).exitCode).to.equal(2)
         expect(posts()).to.deep.equal([])
         const {exitCode, result} = await run(noun, 'template', stopped, '--yes')
@@ -38,7 +38,7 @@ for (const pveVersion of RELEASES) {
         expect(posts()).to.have.length(1)
       })
 
-      it(`${noun}: refuses one that runs, has snapshots or is locked before anything is sent`, async () => {
+      it(`${noun}: refuses a running, locked or snapshotted guest before any request`, async () => {
         const {exitCode, result} = await run(noun, 'template', running, '--yes')
         expect(exitCode).to.equal(6)
         expect(result.error.hint).to.contain(`homelab proxmox ${noun} shutdown`)
@@ -64,7 +64,7 @@ for (const pveVersion of RELEASES) {
       })
     }
 
-    it('converts several, and says what became of each', async () => {
+    it('converts several guests, and reports each result', async () => {
       const {exitCode, result} = await run('vm', 'template', 'scratch', 'git', 'ubuntu-22.04', '--yes')
       expect(exitCode).to.equal(9)
       expect(result.results[0]).to.include({target: 'scratch', ok: true, changed: true})

@@ -49,7 +49,7 @@ describe('template refresh', () => {
     web.image = Buffer.alloc(6000, 8)
   }
 
-  it('leaves alone what is up to date', async () => {
+  it('refresh skips templates that are up to date', async () => {
     const sent = cluster.requests.length
     const {exitCode, json} = await refresh('--older-than', '30d')
     expect(exitCode).to.equal(0)
@@ -57,7 +57,7 @@ describe('template refresh', () => {
     expect(cluster.requests.slice(sent).filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
-  it('builds anew what has another image now, as it was, never without one of that name', async () => {
+  it('refresh rebuilds a template with a new image and the same settings, and its name always exists', async () => {
     await run('vm', 'config', 'set', String(first), 'cores=3', 'net0=virtio,bridge=vmbr0,tag=20', 'agent=0')
     const before = await config(first)
     change()
@@ -97,7 +97,7 @@ describe('template refresh', () => {
     expect(again.json().results[0].changed).to.equal(false)
   })
 
-  it('builds anew what is too old', async () => {
+  it('refresh rebuilds a template that is too old', async () => {
     const young = await later(29, '--older-than', '30d')
     expect(young.json().results[0].changed).to.equal(false)
     const old = await later(31, '--older-than', '30d', '--keep-old')
@@ -123,7 +123,7 @@ describe('template refresh', () => {
     expect(replaced.json().results[0].error.message).to.contain('a newer template has replaced it')
   })
 
-  it('keeps the old one where linked clones need it, and says so', async () => {
+  it('refresh keeps the old template if linked clones need it, and reports that', async () => {
     await run(
       'template',
       'build',
@@ -151,7 +151,7 @@ describe('template refresh', () => {
     expect((await run('vm', 'start', 'web')).exitCode).to.equal(0)
   })
 
-  it('leaves the old one as it was when anything fails', async () => {
+  it('refresh leaves the old template unchanged after any failure', async () => {
     const before = await config(first)
     change()
     web.published = 'e'.repeat(64)
@@ -177,7 +177,7 @@ describe('template refresh', () => {
     expect(await config(first)).to.deep.equal(before)
   })
 
-  it('touches no copies, and nothing that it could not make again', async () => {
+  it('refresh skips clones and templates that it cannot rebuild', async () => {
     await run('vm', 'clone', String(first), 'lab-1-own')
     await run('vm', 'template', 'lab-1-own', '--yes')
     change()

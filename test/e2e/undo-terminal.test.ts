@@ -76,7 +76,7 @@ describe('a change that needs confirmation', () => {
     }
   }
 
-  it('is undone when the terminal is closed', async () => {
+  it('an unconfirmed change is undone when the terminal is closed', async () => {
     await changeMtu()
     await session.end()
     expect(await logged()).to.contain('change network interface vmbr0 in /nodes/pve1/network: the change was undone')
@@ -84,14 +84,14 @@ describe('a change that needs confirmation', () => {
     expect((await json('proxmox network apply --node pve1 --dry-run')).changes).to.deep.equal([])
   })
 
-  it('is undone before the command exits after SIGHUP', async () => {
+  it('an unconfirmed change is undone before the command exits after SIGHUP', async () => {
     process.kill(await changeMtu(), 'SIGHUP')
     await session.sees('the change was undone')
     await session.exited
     expect(await mtu()).to.equal(undefined)
   })
 
-  it('is undone when the process group is killed, without a secret in arguments or files', async () => {
+  it('an unconfirmed change is undone when the process group is killed, without a secret in arguments or files', async () => {
     const password = 'demo-root-password'
     const pid = await changeMtu({HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: password})
     expect(fs.readFileSync(`/proc/${childOf(pid)}/cmdline`, 'utf8')).to.match(/^([^\0]+\0){1,2}__watchdog\0$/)
@@ -105,7 +105,7 @@ describe('a change that needs confirmation', () => {
     }
   })
 
-  it('is undone when the command is killed before the server has answered', async () => {
+  it('an unconfirmed change is undone when the command is killed before the server responds', async () => {
     await json('proxmox firewall rule add --direction in --action ACCEPT --protocol tcp --port 22')
     await json('proxmox firewall options set --enabled --yes')
     const pid = await start(ADD_RULE)
@@ -116,21 +116,21 @@ describe('a change that needs confirmation', () => {
     expect(await ports()).to.deep.equal(['22'])
   })
 
-  it('is undone by the command itself if the watchdog was killed', async () => {
+  it('the command undoes the change itself if the watchdog was killed', async () => {
     process.kill(childOf(await changeMtu()), 'SIGKILL')
     session.type('n\r')
     await session.sees('the change was undone')
     expect(await mtu()).to.equal(undefined)
   })
 
-  it('is not reported as kept if the watchdog has already undone it', async () => {
+  it('a change is not reported as kept if the watchdog has already undone it', async () => {
     process.kill(childOf(await changeMtu()), 'SIGTERM')
     expect(await logged()).to.contain('the change was undone')
     session.type('y\r')
     expect(await session.exited).to.equal(11)
   })
 
-  it('is kept after a yes', async () => {
+  it('a confirmed change is kept', async () => {
     await changeMtu()
     session.type('y\r')
     expect(await session.exited).to.equal(0)

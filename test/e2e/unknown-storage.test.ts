@@ -3,7 +3,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {runCommand} from '../helpers/run-command.js'
 
-describe('a storage that is on no node', () => {
+describe('an unknown storage', () => {
   let cluster: TestCluster
   let folder: ConfigFolder
 
@@ -59,7 +59,7 @@ describe('a storage that is on no node', () => {
     ['backup', 'restore', 'scratch@latest', '--in-place', '--storage', 'nass'],
     ['template', 'build', 'debian-12', ...BUILD, '--storage', 'nass'],
   ]) {
-    it(`is not found: ${argv.join(' ')}`, async () => {
+    it(`an unknown storage is reported as not found: ${argv.join(' ')}`, async () => {
       const {code, details, hint, message} = await refused(5, ...argv)
       expect(code).to.equal('not-found')
       expect(message).to.contain('storage "nass" not found')
@@ -68,7 +68,7 @@ describe('a storage that is on no node', () => {
     })
   }
 
-  it('is not found where the configuration names it, which the message says', async () => {
+  it('an unknown storage from the config file is reported with its source', async () => {
     configure('defaults: {storage: gone}')
     for (const argv of [
       ['vm', 'create', 'web', 'ubuntu-22.04'],
@@ -83,7 +83,7 @@ describe('a storage that is on no node', () => {
     }
   })
 
-  it('is of no matter in the configuration where it is not used', async () => {
+  it('an unknown storage in the config file is ignored if it is not used', async () => {
     configure('defaults: {storage: gone}')
     for (const argv of [
       ['vm', 'create', 'web', 'ubuntu-22.04', '--linked'],
@@ -127,7 +127,7 @@ describe('a storage that is on no node', () => {
     expect(withIso.stderr).not.to.contain('does not allow')
   })
 
-  it('is refused where it is on other nodes only, or holds something else', async () => {
+  it('a storage is refused if it is only on other nodes or has the wrong content type', async () => {
     const pve3 = ['--node', 'pve3']
     expect((await refused(8, 'lxc', 'create', 'web', 'debian-12', '--storage', 'nas', ...pve3)).code).to.equal(
       'refused',

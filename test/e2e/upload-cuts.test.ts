@@ -71,7 +71,7 @@ describe('a connection that breaks during an upload', () => {
   const stored = (name: string) =>
     [...cluster.simulator.world.store.of('volumes').values()].find(({volid}) => volid === `local:iso/${name}`)
 
-  it(`at any of ${CUTS} bytes is a clear failure, and never half a file`, async () => {
+  it(`an upload that breaks at any of ${CUTS} bytes fails clearly, and leaves no partial file`, async () => {
     const random = seeded(42)
     const plan = await planned('cut.iso')
     // All of it, once: how many bytes there are to cut at.
@@ -99,13 +99,13 @@ describe('a connection that breaks during an upload', () => {
     expect((await send(plan))._unsafeUnwrap()).to.include({sizeBytes: SIZE, changed: true})
   })
 
-  it('before there is one is tried again', async () => {
+  it('an upload that fails before it connects is retried', async () => {
     proxy.cutNextAfter(1)
     expect((await send(await planned('early.iso')))._unsafeUnwrap()).to.include({sizeBytes: SIZE})
     expect(proxy.passed).to.equal(1)
   })
 
-  it('after its last byte leads to the task of the upload', async () => {
+  it('an upload that breaks after its last byte finds its task', async () => {
     const plan = await planned('late.iso')
     cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
     const sent = await send(plan)
@@ -114,7 +114,7 @@ describe('a connection that breaks during an upload', () => {
     expect(stored('late.iso')).to.include({size: SIZE})
   })
 
-  it('does not touch the file that it was to replace', async () => {
+  it('a broken upload does not touch the file that it would replace', async () => {
     const before = stored('late.iso')
     const plan = await planned('late.iso', true)
     proxy.cutNextAfter(SIZE / 2)
@@ -122,7 +122,7 @@ describe('a connection that breaks during an upload', () => {
     expect(stored('late.iso')).to.deep.equal(before)
   })
 
-  it('on Ctrl-C ends at once and stores nothing', async () => {
+  it('Ctrl-C ends an upload at once, and stores nothing', async () => {
     const stop = new AbortController()
     const slow: ByteSource = {
       sizeBytes: SIZE,

@@ -19,7 +19,7 @@ const PARALLEL = 16
 const vectors = validatorVectors()
 const accepted = vectors.filter(({expect: {code}}) => code === 200)
 
-describe('the server, against the verdicts of Proxmox VE 9.2', () => {
+describe("the simulator's validation, compared with Proxmox VE 9.2", () => {
   let close: () => Promise<void>
   let send: (vector: Vector) => Promise<SimulatorReply>
 
@@ -77,7 +77,7 @@ describe('the server, against the verdicts of Proxmox VE 9.2', () => {
     return found
   }
 
-  it('refuses what Proxmox VE refuses, in its words', async () => {
+  it('the simulator rejects what Proxmox VE rejects, with the same message', async () => {
     await serve(routes)
     const refused = vectors.filter(({expect: {code}}) => code !== 200)
     expect(refused).to.have.length(730)
@@ -88,7 +88,7 @@ describe('the server, against the verdicts of Proxmox VE 9.2', () => {
     expect(wrong).to.deep.equal([])
   })
 
-  it('lets through what Proxmox VE lets through', async () => {
+  it('the simulator accepts what Proxmox VE accepts', async () => {
     // behind the door there is nobody who could refuse on his own account
     await serve({})
     const wrong = await disagreements(accepted, (_vector, {status, message = ''}) =>
@@ -97,7 +97,7 @@ describe('the server, against the verdicts of Proxmox VE 9.2', () => {
     expect(wrong).to.deep.equal([])
   })
 
-  it('has no method that breaks', async () => {
+  it('no simulator method crashes', async () => {
     await serve(routes)
     const judge = (_vector: Vector, {status, message = ''}: SimulatorReply): unknown =>
       status === 501 || message.startsWith('simulator error') ? {status, message} : undefined

@@ -23,7 +23,7 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
     ['a new VM', ['--empty', '--storage', 'local-lvm']],
     ['a clone', ['ubuntu-22.04']],
   ] as const) {
-    it(`${kind}: goes where its cloud-init files are, and nowhere else`, async () => {
+    it(`${kind}: is placed only on a node with its cloud-init files`, async () => {
       const volid = `local:snippets/${kind === 'a clone' ? 'clone' : 'new'}.yml`
       const using = (file: string, ...flags: string[]) =>
         run('vm', 'create', 'web', ...source, '--cicustom', `user=${file}`, '--dry-run', ...flags)

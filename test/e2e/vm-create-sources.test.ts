@@ -78,7 +78,7 @@ for (const pveVersion of NEWEST) {
       expect(made.scsi0).to.match(/^local-lvm:vm-\d+-disk-0,.*size=32G/)
     })
 
-    it('makes what every hardware flag asks for', async () => {
+    it('applies every hardware flag', async () => {
       const {exitCode, json} = await create(
         ...['pc', '--empty', '--node', 'pve3', '--vmid', '777', '--pool', 'lab', '--tag', 'a', '--tag', 'b'],
         ...['--firmware', 'uefi', '--no-secure-boot', '--tpm', '--cpu', 'host', '--cores', '3', '--sockets', '2'],
@@ -118,7 +118,7 @@ for (const pveVersion of NEWEST) {
       expect(made.net1).to.match(/^e1000=/)
     })
 
-    it('downloads an image, imports it, grows it and tells cloud-init', async () => {
+    it('downloads, imports and resizes an image, and configures cloud-init', async () => {
       const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-keys-'))
       fs.writeFileSync(path.join(folder, 'id.pub'), `${KEY}\n`)
       const {json, exitCode} = await cluster.run(
@@ -144,7 +144,7 @@ for (const pveVersion of NEWEST) {
       expect(JSON.stringify(vm)).not.to.contain('not-so-secret')
     })
 
-    it('uses a file again that is there, and only the same', async () => {
+    it('reuses a downloaded image only if it is the same file', async () => {
       expect((await create('a', '--image', image, '--node', 'pve3')).exitCode).to.equal(0)
       const again = await create('b', '--image', image, '--node', 'pve3')
       expect(again.json().source.downloaded).to.equal(false)
@@ -165,7 +165,7 @@ for (const pveVersion of NEWEST) {
       expect(refused.json().error.code).to.equal('already-exists')
     })
 
-    it('leaves nothing behind when the checksum is another', async () => {
+    it('leaves nothing behind if the checksum differs', async () => {
       const {json, exitCode} = await create(
         ...['web', '--image', image, '--checksum', `sha256:${'0'.repeat(64)}`, '--node', 'pve3'],
       )
@@ -177,7 +177,7 @@ for (const pveVersion of NEWEST) {
       expect(writes().map(({path: at}) => at)).to.deep.equal(['/nodes/pve3/storage/local/download-url'])
     })
 
-    it('adopts its task when the answer is lost, and sends again what never came through', async () => {
+    it('adopts its task if the response is lost, and resends a request that never arrived', async () => {
       // Looking for a task takes seconds of real time: one release is enough for the second half.
       const drops = pveVersion === '9.2' ? (['after', 'before'] as const) : (['after'] as const)
       for (const drop of drops) {
@@ -198,7 +198,7 @@ for (const pveVersion of NEWEST) {
       expect(served).to.equal(drops.length)
     })
 
-    it('gives ten rivals a VMID each', async () => {
+    it('ten concurrent creations each get their own VMID', async () => {
       const made = await Promise.all(
         Array.from({length: 10}, (_, i) =>
           pveFor(cluster)
@@ -213,7 +213,7 @@ for (const pveVersion of NEWEST) {
       expect(listed.map(({vmid}) => vmid).sort()).to.deep.equal([...vmids].sort())
     })
 
-    it('plans with GET requests alone, and tells every parameter', async () => {
+    it('a dry run sends only GET requests, and lists every parameter', async () => {
       const {json, exitCode} = await create('web', '--image', image, '--node', 'pve3', '--user', 'ops', '--dry-run')
       expect(exitCode).to.equal(0)
       expect(json()).to.deep.include({dryRun: true, name: 'web', node: 'pve3'})
@@ -230,7 +230,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it("prints lines of Proxmox VE's own tools, without any secret", async () => {
+    it('prints the native commands without secrets', async () => {
       const {stdout, exitCode} = await cluster.run(
         ['proxmox', 'vm', 'create', 'web', '--image', image, '--node', 'pve3', '--password-stdin', '--print-native'],
         {stdin: 'not-so-secret'},
@@ -249,7 +249,7 @@ for (const pveVersion of NEWEST) {
       expect(writes()).to.deep.equal([])
     })
 
-    it('makes several, each placed after those before it', async () => {
+    it('creates several VMs, and places each after the previous ones', async () => {
       const {json, exitCode} = await create(
         ...['work', '--empty', '--storage', 'local-lvm', '--memory', '20GiB', '--count', '3', '--start'],
       )
@@ -264,7 +264,7 @@ for (const pveVersion of NEWEST) {
       for (const result of results) expect(result).to.include({ok: true, status: 'running'})
     })
 
-    it('makes none where there is no room for all, or a name or VMID is taken', async () => {
+    it('creates no VM if space is short for all, or a name or VMID is taken', async () => {
       const room = await create('work', '--empty', '--storage', 'local-lvm', '--memory', '20GiB', '--count', '9')
       expect(room.exitCode).to.equal(8)
       expect(room.json().error.message).to.match(/^only \d of 9 guests can be placed: /)
@@ -281,7 +281,7 @@ for (const pveVersion of NEWEST) {
       expect(await named('^third')).to.deep.equal([])
     })
 
-    it('says which of several failed, and removes those that did not come to their end', async () => {
+    it('reports which of several VMs failed, and removes the unfinished ones', async () => {
       const before = (await named('.')).length
       cluster.meddle = once(({method, path: at}) => method === 'POST' && at.endsWith('/status/start'), {
         answer: {status: 500, reason: 'start failed: no more memory', body: ''},
@@ -298,7 +298,7 @@ for (const pveVersion of NEWEST) {
       expect(await named('.')).to.have.length(before + 2)
     })
 
-    it('begins nothing more after a failure with --fail-fast', async () => {
+    it('starts no further creation after a failure with --fail-fast', async () => {
       cluster.meddle = once(isCreate, {answer: {status: 500, reason: 'out of luck', body: ''}} as never)
       const {json, exitCode} = await create(
         ...['work', '--empty', '--node', 'pve3', '--count', '3', '--parallel', '1', '--fail-fast'],
@@ -338,7 +338,7 @@ for (const pveVersion of NEWEST) {
       expect(made.net1).to.match(/^virtio=.*bridge=vmbr0,tag=7/)
     })
 
-    it('reads a file, and what is typed goes before it', async () => {
+    it('reads a VM file, and flags override it', async () => {
       const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-spec-'))
       fs.writeFileSync(
         path.join(folder, 'web.yaml'),

@@ -15,7 +15,7 @@ describe('vm create on a cluster', () => {
 
   const create = (...argv: string[]) => cluster.run(['proxmox', 'vm', 'create', ...argv, '--json'])
 
-  it('clones a template by name, and says where and why', async () => {
+  it('clones a template by name, and explains the choice of node', async () => {
     const {json, exitCode, stderr} = await create('web', 'ubuntu-22.04')
     expect(exitCode).to.equal(0)
     const vm = json()
@@ -52,7 +52,7 @@ describe('vm create on a cluster', () => {
     ])
   })
 
-  it('starts a clone only where its template says that it can run', async () => {
+  it('starts a clone only on a node that can run its template', async () => {
     const {world} = cluster.simulator
     const networks = world.store.of('network')
     networks.put('pve1/vmbr7', {...networks.get('pve1/vmbr0')!, iface: 'vmbr7'})
@@ -78,7 +78,7 @@ describe('vm create on a cluster', () => {
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
-  it('does what was asked on top: configuration, disk, tags, pool, start', async () => {
+  it('applies the configuration, disk, tags, pool and start after the clone', async () => {
     const {json, exitCode} = await create(
       ...['sql', 'debian-12', '--node', 'pve3', '--cores', '4', '--memory', '3GiB', '--disk-size', '20GiB'],
       ...['--tag', 'prod', '--tag', 'sql', '--description', 'the database', '--start'],
@@ -95,7 +95,7 @@ describe('vm create on a cluster', () => {
     expect(JSON.stringify(shown.config)).to.contain('size=20G')
   })
 
-  it('makes a linked clone where the template is', async () => {
+  it('creates a linked clone on the node of its template', async () => {
     const {json, exitCode} = await create('thin', 'ubuntu-22.04', '--linked')
     expect(exitCode).to.equal(0)
     const {config} = (await cluster.run(['proxmox', 'vm', 'show', String(json().vmid), '--json'])).json()
@@ -120,14 +120,14 @@ describe('vm create on a cluster', () => {
     expect(waited.json()).to.include({outcome: 'ok'})
   })
 
-  it('refuses --no-wait when something has to follow', async () => {
+  it('refuses --no-wait if further steps must follow', async () => {
     const {json, exitCode} = await create('web', 'ubuntu-22.04', '--no-wait', '--start')
     expect(exitCode).to.equal(2)
     expect(json().error.message).to.contain('start')
     expect(cluster.requests.some(({method}) => method === 'POST')).to.equal(false)
   })
 
-  it('picks another VMID when somebody takes the one it was told', async () => {
+  it('picks another VMID if someone takes the suggested one', async () => {
     let rivals = 0
     cluster.meddle = ({method, path}) => {
       // A rival who is always a little quicker, three times.
@@ -144,7 +144,7 @@ describe('vm create on a cluster', () => {
     expect(json().name).to.equal('web')
   })
 
-  it('gives twenty-five rivals a VMID each, though one task in ten does not start', async () => {
+  it('25 concurrent commands each get a VMID, although one task in ten does not start', async () => {
     await cluster.simulator.faults.add({kind: 'worker-fail', every: 10})
     const done = await Promise.all(Array.from({length: 25}, (_, i) => rival(i)))
     expect(new Set(done).size).to.equal(25)
@@ -153,7 +153,7 @@ describe('vm create on a cluster', () => {
     expect(listed.filter(({lock}: {lock?: string}) => lock !== undefined)).to.deep.equal([])
   })
 
-  it('makes twenty-five at once, though one task in ten does not start', async () => {
+  it('one command creates 25 VMs, although one task in ten does not start', async () => {
     await cluster.simulator.faults.add({kind: 'worker-fail', every: 10})
     const {exitCode, json} = await create('worker', 'ubuntu-22.04', '--count', '25', '--start')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
@@ -162,7 +162,7 @@ describe('vm create on a cluster', () => {
     expect(made).to.have.length(25)
   })
 
-  it('takes another VMID when the task that was to make a VM does not start', async () => {
+  it('picks another VMID if the creation task does not start', async () => {
     await cluster.simulator.faults.add({kind: 'worker-fail', type: 'qmcreate'})
     const {exitCode, json, stderr} = await create('blank', '--empty', '--storage', 'nas', '--node', 'pve1')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
@@ -215,7 +215,7 @@ describe('vm create on a cluster', () => {
     expect(listed).to.have.length(1)
   })
 
-  it('leaves a VM that it tells about when a later step fails, or removes it', async () => {
+  it('reports or removes the VM if a later step fails', async () => {
     cluster.meddle = ({method, path}) =>
       method === 'POST' && path.endsWith('/status/start')
         ? ({answer: {status: 500, reason: 'start failed: no more memory', body: ''}} as never)
@@ -257,7 +257,7 @@ describe('vm create on a cluster', () => {
     })
   }
 
-  it('uses the node that was named or none: an offline one is refused', async () => {
+  it('uses only the requested node, and refuses an offline one', async () => {
     await cluster.simulator.powerOff('pve2')
     const named = await create('web', 'ubuntu-22.04', '--node', 'pve2')
     expect(named.exitCode).to.equal(8)

@@ -98,7 +98,7 @@ describe('files on storages', () => {
       expect((await refused(5, 'iso', 'delete', 'my_file__1_.iso', '--yes')).code).to.equal('not-found')
     })
 
-    it(`${pveVersion}: an image to import comes to a directory of another node`, async () => {
+    it(`${pveVersion}: an image for import is uploaded to a directory on another node`, async () => {
       cluster = await startCluster({pveVersion})
       const uploaded = await done('image', 'upload', file('disk.qcow2'), '--storage', 'local', '--node', 'pve3')
       expect(uploaded).to.deep.include({volume: 'local:import/disk.qcow2', nodes: ['pve3'], sizeBytes: CONTENT.length})
@@ -136,7 +136,7 @@ describe('files on storages', () => {
       expect(volume('nas:iso/other.iso')).to.equal(undefined)
     })
 
-    it(`${pveVersion}: container templates come from the catalogue`, async () => {
+    it(`${pveVersion}: container templates are downloaded from the catalog`, async () => {
       cluster = await startCluster({pveVersion})
       const offered = await done('template', 'available', 'debian')
       expect(offered.map(({name}: {name: string}) => name)).to.deep.equal([
@@ -159,7 +159,7 @@ describe('files on storages', () => {
     })
   }
 
-  it('templates of registries need 9.1 and a tag', async () => {
+  it('templates from registries need 9.1 and a tag', async () => {
     cluster = await startCluster({pveVersion: '9.2'})
     const at = ['--storage', 'local', '--node', 'pve2']
     expect((await done('template', 'available', 'oci:library/nginx')).map(({name}: {name: string}) => name)).to.include(
@@ -218,7 +218,7 @@ describe('files on storages', () => {
       expect(replaced).to.include({replaced: true, sizeBytes: CONTENT.length})
     })
 
-    it('too little room is refused: on the storage, and twice on the node that takes it', async () => {
+    it('an upload is refused without free space on the storage, or twice its size on the receiving node', async () => {
       cluster = await startCluster()
       const big = path.join(folder, 'big.iso')
       fs.closeSync(fs.openSync(big, 'w'))
@@ -232,7 +232,7 @@ describe('files on storages', () => {
       expect((await refused(8, 'iso', 'upload', big, '--storage', 'nas')).message).to.contain('storage "nas" has')
     })
 
-    it('a login that may not upload is told so', async () => {
+    it('an upload without the privilege is refused with the reason', async () => {
       cluster = await startCluster()
       const env = {
         HOMELAB_TOKEN_ID: 'auditor@pve!readonly',
@@ -252,7 +252,7 @@ describe('files on storages', () => {
       expect(cluster.requests.filter(({path}) => path.includes('query-url'))).to.deep.equal([])
     })
 
-    it('says what a list lacks because a node is offline', async () => {
+    it('a list warns about files that an offline node hides', async () => {
       cluster = await startCluster()
       const lists = [
         ['iso', 'list'],
@@ -286,7 +286,7 @@ describe('files on storages', () => {
   describe('checksums', () => {
     const at = ['--storage', 'nas']
 
-    it('are compared here and by the server', async () => {
+    it('checksums are compared locally and by the server', async () => {
       cluster = await startCluster()
       const list = file('SHA256SUMS', `${'0'.repeat(64)}  other.iso\n${SHA256} *a.iso\n`)
       const uploaded = await done('iso', 'upload', file('a.iso'), ...at, '--checksum-file', list)
@@ -295,7 +295,7 @@ describe('files on storages', () => {
       expect(verified.checksum).to.deep.equal({algorithm: 'sha256', value: SHA256, verified: true})
     })
 
-    it('that differ store nothing', async () => {
+    it('a wrong checksum stores nothing', async () => {
       cluster = await startCluster()
       const {exitCode, result} = await run('iso', 'upload', file('a.iso'), ...at, '--checksum', '0'.repeat(64))
       expect(exitCode).to.equal(8)
@@ -309,7 +309,7 @@ describe('files on storages', () => {
     const upload = (stdin: Buffer, ...argv: string[]) =>
       cluster.run(['proxmox', 'iso', 'upload', '-', '--storage', 'nas', '--json', ...argv], {stdin})
 
-    it('is sent as it comes with --size, and through a file without it', async () => {
+    it('stdin is streamed with --size, and buffered in a file without it', async () => {
       cluster = await startCluster()
       const sized = await upload(CONTENT, '--name', 'a.iso', '--size', String(CONTENT.length))
       expect(sized.json()).to.include({volume: 'nas:iso/a.iso', sizeBytes: CONTENT.length})
@@ -318,7 +318,7 @@ describe('files on storages', () => {
       expect(fs.readdirSync(os.tmpdir()).filter((name) => name.startsWith('homelab-upload-'))).to.deep.equal([])
     })
 
-    it('that is empty is refused, and so is a size that a file has not', async () => {
+    it('empty stdin and a wrong --size for a file are refused', async () => {
       const nothing = await cluster.run(
         ['proxmox', 'iso', 'upload', '-', '--name', 'x.iso', '--storage', 'nas', '--json'],
         {
@@ -332,7 +332,7 @@ describe('files on storages', () => {
       expect(volume('nas:iso/x.iso')).to.equal(undefined)
     })
 
-    it('stores nothing when there is less or more of it than was said, or no name', async () => {
+    it('nothing is stored if stdin does not match --size, or the name is missing', async () => {
       cluster = await startCluster()
       for (const size of [CONTENT.length - 1, CONTENT.length + 1]) {
         const {exitCode, json} = await upload(CONTENT, '--name', 'a.iso', '--size', String(size))
@@ -346,7 +346,7 @@ describe('files on storages', () => {
   })
 
   describe('when something goes wrong', () => {
-    it('a lost answer leads to the task, and through it to the file', async () => {
+    it('an upload finds its task and its file after a lost response', async () => {
       cluster = await startCluster()
       cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
       const uploaded = await done('iso', 'upload', file('a.iso'), '--storage', 'nas')
@@ -357,7 +357,7 @@ describe('files on storages', () => {
       expect(cluster.requests.filter(({method}) => method === 'POST')).to.have.length(2)
     })
 
-    it('a failed copy is a failure, whatever it leaves behind', async () => {
+    it('a failed copy fails the upload, whatever it leaves behind', async () => {
       cluster = await startCluster()
       await cluster.simulator.faults.add({kind: 'task-fail', type: 'imgcopy', text: 'import failed: no space'})
       const {exitCode, result} = await run('iso', 'upload', file('a.iso'), '--storage', 'nas')
@@ -365,14 +365,14 @@ describe('files on storages', () => {
       expect(result.error.message).to.contain('import failed: no space')
     })
 
-    it('--no-wait tells the task', async () => {
+    it('--no-wait prints the upload task', async () => {
       cluster = await startCluster()
       const {upid, ...rest} = await done('iso', 'upload', file('a.iso'), '--storage', 'nas', '--no-wait')
       expect(upid).to.match(/:imgcopy:/)
       expect(rest).not.to.have.property('task')
     })
 
-    it('of several names each is told by itself', async () => {
+    it('each of several names gets its own result', async () => {
       cluster = await startCluster()
       const {exitCode, result} = await run('iso', 'delete', NETINST, 'none.iso', '--node', 'pve1', '--yes')
       expect(exitCode).to.equal(9)
@@ -381,7 +381,7 @@ describe('files on storages', () => {
       expect(several.details.candidates).to.have.length(2)
     })
 
-    it('a guest that cannot be asked counts as one that uses it', async () => {
+    it('an unreadable guest counts as using the file', async () => {
       cluster = await startCluster()
       await done('iso', 'upload', file('a.iso'), '--storage', 'nas')
       cluster.meddle = ({path: at}) =>

@@ -36,7 +36,7 @@ for (const pveVersion of RELEASES) {
       void router.handle(world, {method: 'POST', path, params: {}, user: 'root@pam', via: node})
     }
 
-    it('is over at once when it is so', async () => {
+    it('wait returns at once if the condition holds', async () => {
       const {exitCode, result} = await run('vm', 'wait', 'db', '--for', 'running', '--for', 'agent', '--for', 'ip4')
       expect(exitCode).to.equal(0)
       expect(result).to.include({vmid: 100, name: 'db', status: 'running', node: 'pve1'})
@@ -47,7 +47,7 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
-    it('goes on until somebody has started the VM', async () => {
+    it('wait continues until someone starts the VM', async () => {
       atQuestion(103, 3, () => start('pve2', 'qemu', 103))
       const {exitCode, result} = await run('vm', 'wait', 'scratch', '--for', 'running', '--for', 'agent', ...QUICK)
       expect(exitCode).to.equal(0)
@@ -68,7 +68,7 @@ for (const pveVersion of RELEASES) {
       expect(result.conditions[0].lastSeen).to.match(/^192\.0\.2\.\d+$/)
     })
 
-    it('says what is missing when the time is up: exit 124', async () => {
+    it('a timeout names the unmet condition, and exits with 124', async () => {
       const argv = ['vm', 'wait', 'scratch', '--for', 'running', '--for', 'lock-free', '--timeout', '60ms', ...QUICK]
       const {exitCode, result} = await run(...argv)
       expect(exitCode).to.equal(124)
@@ -80,14 +80,14 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
-    it('waits for a lock to go', async () => {
+    it('waits for a lock to be released', async () => {
       const {config} = guests().get(100)!
       guests().update(100, {config: {...config, lock: 'backup'}})
       atQuestion(100, 2, () => guests().update(100, {config}))
       expect((await run('vm', 'wait', 'db', '--for', 'lock-free', ...QUICK)).exitCode).to.equal(0)
     })
 
-    it('can no longer come true once the guest was deleted: exit 10', async () => {
+    it('wait exits with 10 once the guest is deleted', async () => {
       atQuestion(103, 2, () => guests().delete(103))
       const {exitCode, result} = await run('vm', 'wait', 'scratch', '--for', 'running', ...QUICK)
       expect(exitCode).to.equal(10)
@@ -96,14 +96,14 @@ for (const pveVersion of RELEASES) {
       expect((await run('vm', 'wait', 'scratch', '--for', 'running')).exitCode).to.equal(5)
     })
 
-    it('can never come true without an agent: exit 10, without waiting', async () => {
+    it('waiting for a missing agent exits with 10 at once', async () => {
       guests().update(100, {config: {...guests().get(100)!.config, agent: '0'}})
       const {exitCode, result} = await run('vm', 'wait', 'db', '--for', 'agent')
       expect(exitCode).to.equal(10)
       expect(result.error.message).to.contain('not enabled')
     })
 
-    it('goes on after a broken connection and to another node', async () => {
+    it('wait continues after a broken connection and after a migration', async () => {
       let requested = 0
       cluster.meddle = ({path}) => {
         if (!path.includes('/101/status/current')) return undefined
@@ -133,7 +133,7 @@ for (const pveVersion of RELEASES) {
       expect(result.error.message).to.contain("('runcmd', RuntimeError('failed'))")
     })
 
-    it('has nothing to wait for where cloud-init is not installed', async () => {
+    it('waiting for cloud-init succeeds if cloud-init is not installed', async () => {
       const {exitCode, result} = await run('vm', 'wait', 'db', '--for', 'cloud-init', ...QUICK)
       expect(exitCode).to.equal(10)
       expect(result.error.message).to.contain('cloud-init is not installed in the guest')
@@ -147,21 +147,21 @@ for (const pveVersion of RELEASES) {
       expect(result.conditions[0]).to.deep.equal({condition: 'cloud-init', met: true, lastSeen: 'done'})
     })
 
-    it('explains what containers do not have: exit 8, before anything is sent to them', async () => {
+    it('conditions that containers lack exit with 8 before any request to them', async () => {
       const {exitCode, result} = await run('lxc', 'wait', 'dns', '--for', 'cloud-init')
       expect(exitCode).to.equal(8)
       expect(result.error.code).to.equal('not-supported')
       expect(cluster.requests.some(({path}) => path.includes('/lxc/200'))).to.equal(false)
     })
 
-    it('is content with any of several conditions', async () => {
+    it('wait accepts any of several conditions', async () => {
       const argv = ['vm', 'wait', 'scratch', '--any', '--for', 'running', '--for', 'stopped']
       const {exitCode, result} = await run(...argv)
       expect(exitCode).to.equal(0)
       expect(result.conditions.map(({met}: {met: boolean}) => met)).to.deep.equal([false, true])
     })
 
-    it('waits for several guests at the same time, and says what came of each', async () => {
+    it('waits for several guests at once, and reports each result', async () => {
       const argv = ['vm', 'wait', 'scratch', 'db', 'git', '--for', 'running', '--timeout', '60ms', ...QUICK]
       const {exitCode, result} = await run(...argv)
       expect(exitCode).to.equal(9)
@@ -172,7 +172,7 @@ for (const pveVersion of RELEASES) {
       expect((await run('vm', 'wait', '-l', 'status=running', '--for', 'agent')).exitCode).to.equal(0)
     })
 
-    it('ends on Ctrl-C with what was missing: exit 130', async () => {
+    it('Ctrl-C names the unmet condition, and exits with 130', async () => {
       for (const names of [['scratch'], ['scratch', 'db']]) {
         const running = cluster.run(['proxmox', 'vm', 'wait', ...names, '--for', 'running', '--json', ...QUICK])
         atQuestion(103, 2, () => running.signal('SIGINT'))
@@ -192,7 +192,7 @@ for (const pveVersion of RELEASES) {
       expect(container.result.conditions[0].met).to.equal(true)
     })
 
-    it('starts nothing when what is waited for cannot come true', async () => {
+    it('starts no guest if the condition can never hold', async () => {
       guests().update(103, {config: {...guests().get(103)!.config, agent: '0'}})
       const {exitCode, result} = await run('vm', 'start', 'scratch', '--wait-for', 'agent')
       expect(exitCode).to.equal(10)
@@ -202,7 +202,7 @@ for (const pveVersion of RELEASES) {
       expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
     })
 
-    it('is told when a VM that it has started stops again', async () => {
+    it('reports a started VM that stops again', async () => {
       guests().update(103, {behaviour: {shutdownSeconds: 1}})
       atQuestion(103, 4, () => guests().update(103, {run: undefined}))
       const {exitCode, result} = await run('vm', 'start', 'scratch', '--wait-for', 'agent', ...QUICK)
@@ -231,7 +231,7 @@ describe('wait for an address', () => {
     await cluster.stop()
   })
 
-  it('asks it from here until the answer is good', async () => {
+  it('polls a URL from this machine until it succeeds', async () => {
     statuses = [503, 503, 200]
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/health`
     const done = await cluster.run(['proxmox', 'vm', 'wait', 'db', '--for', url, '--json', ...QUICK])

@@ -4,7 +4,7 @@ import {autopilotKills} from '../helpers/autopilot-kills.js'
 const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
 
 describe('an autopilot that is killed', () => {
-  it(`continues where it was, ${ROUNDS} times`, async () => {
+  it(`the autopilot resumes after each of ${ROUNDS} kills`, async () => {
     expect(await autopilotKills({rounds: ROUNDS, services: 20, random: Math.random})).to.deep.equal([])
   })
 })

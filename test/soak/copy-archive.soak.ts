@@ -50,7 +50,7 @@ class Needs {
 }
 
 describe(`an archive of ${SIZE} MiB on a node`, () => {
-  it('is copied to a repository with little memory, and then only what has changed', async () => {
+  it('a large archive is copied to a repository with little memory, and incrementally afterwards', async () => {
     const certificate = await selfSigned('localhost')
     const s3 = await S3Server.start(certificate)
     const lab = new CopyLab(s3, certificate)

@@ -236,7 +236,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 }
 
-describe('copies survive', function () {
+describe('copies under injected faults', function () {
   this.timeout(600_000)
   let lab: CopyLab
   let mend: () => void

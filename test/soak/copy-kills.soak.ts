@@ -39,11 +39,11 @@ function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]):
 
 describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${seed})`, () => {
   for (const [index, route] of ROUTES.entries())
-    it(`by ${KILLS} kills are completed, from ${route}`, async () => {
+    it(`copies from ${route} complete despite ${KILLS} kills`, async () => {
       expectWhole([await interrupt(route, {kills: KILLS, cuts: 0}, index)])
     })
 
-  it(`by ${CUTS} cuts of the connection are completed`, async () => {
+  it(`copies complete despite ${CUTS} dropped connections`, async () => {
     const places = Array.from({length: AT_ONCE}, (_, at) =>
       interrupt(ROUTES[1 + (at % 2)]!, {kills: 0, cuts: Math.ceil(CUTS / AT_ONCE)}, 100 + at),
     )

@@ -28,7 +28,7 @@ describe('the dashboard with 200 services and 90 days', () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dashboard-'))
   after(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
-  it(`answers within ${MAX_MS} ms, 19 times of 20`, async () => {
+  it(`95% of the dashboard's responses take less than ${MAX_MS} ms`, async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
     const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))

@@ -36,7 +36,7 @@ describeAsRoot('a large, sparse ESXi disk', () => {
     return peakKib / 1024
   }
 
-  it('is backed up and restored with 1 GiB in the temporary folder and less than 300 MiB of memory', async () => {
+  it('an ESXi VM is backed up and restored with 1 GiB in the temporary folder and less than 300 MiB of memory', async () => {
     lab.proxy.savesSpace = true
     const vm = await lab.host.create('web', {sizeBytes: sizeGib * GIB})
     // There is more data than would fit into the memory or the temporary folder.

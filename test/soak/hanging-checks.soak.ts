@@ -37,7 +37,7 @@ async function listen(server: Server): Promise<number> {
 }
 
 describe(`${SERVICES} checks a second beside 20 that hang`, () => {
-  it('keep their interval, with little memory', async () => {
+  it('health checks keep their interval and use little memory while others hang', async () => {
     const arrivals = new Map<string, number[]>()
     const fine = http.createServer(({url = ''}, response) => {
       arrivals.set(url, [...(arrivals.get(url) ?? []), Date.now()])

@@ -4,8 +4,8 @@ import {hostileTrials} from '../helpers/hostile-folder.js'
 const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1e9)
 const TRIALS = Number(process.env['SOAK_ROUNDS'] ?? 1000)
 
-describe('a backup folder in which somebody else writes', () => {
-  it(`changes nothing else, and is never called ok, in ${TRIALS} restores (seed ${SEED})`, async () => {
+describe('a backup folder that an attacker can write to', () => {
+  it(`a tampered backup changes no other files and is never reported as ok, in ${TRIALS} restores (seed ${SEED})`, async () => {
     const {good, problems} = await hostileTrials({seed: SEED, trials: TRIALS})
     expect(problems).to.deep.equal([])
     expect(good).to.be.above(TRIALS / 5)

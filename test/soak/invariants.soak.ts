@@ -8,7 +8,7 @@ const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 
 
 describe(`thousands of random histories (SOAK_SEED=${seed})`, () => {
   for (const version of ['8.4', '9.2'] as const) {
-    it(`leave a cluster of Proxmox VE ${version} whole`, async () => {
+    it(`random histories leave a Proxmox VE ${version} cluster consistent`, async () => {
       const schema = loadSchema(version)
       await fc.assert(
         fc.asyncProperty(operations, async (history) => {

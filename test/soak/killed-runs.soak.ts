@@ -5,7 +5,7 @@ const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
 const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
 
 describe(`${ROUNDS} backups and restores that are killed`, () => {
-  it(`are completed afterwards, and everything runs again (seed ${SEED})`, async () => {
+  it(`killed backups and restores complete on resume, and all services run again (seed ${SEED})`, async () => {
     expect(await killedRuns({rounds: ROUNDS, seed: SEED})).to.deep.equal([])
   })
 })

@@ -30,7 +30,7 @@ describeAsRoot('a libvirt VM with a sparse 20 GiB disk', () => {
     expect(peakMib).to.be.below(300)
   }
 
-  it('is backed up and restored with 1 GiB of temporary space and less than 300 MiB of memory', () => {
+  it('a libvirt VM is backed up and restored with 1 GiB of temporary space and less than 300 MiB of memory', () => {
     const name = host.prefix
     const disk = host.at('images/disk.img')
     host.createDisk(disk, 'login', DISK_BYTES)

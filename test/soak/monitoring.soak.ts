@@ -14,7 +14,7 @@ const INTERVAL_MS = 60_000
 const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 
 describe(`${SERVICES} checks a minute`, () => {
-  it('start in time, and use little of the processor and the memory', async () => {
+  it('health checks start on time, and use little CPU and memory', async () => {
     const folder = new ConfigFolder()
     const arrivals = new Map<string, number[]>()
     let count = 0

@@ -5,12 +5,12 @@ const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 10_000)
 const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
 
 describe(`upgrades of ${ROUNDS} random clusters (SOAK_SEED=${SEED})`, () => {
-  it('never take the quorum away, nor a running node for a restarted one', async () => {
+  it('node upgrades never break the quorum, or mistake a running node for a restarted one', async () => {
     const {wrongs} = await upgradeTrials(ROUNDS, SEED, {deaths: 2, powerFailures: 4})
     expect(wrongs).to.deep.equal([])
   })
 
-  it('end as undisturbed ones do after 100 and more kills', async () => {
+  it('node upgrades end like uninterrupted ones after at least 100 kills', async () => {
     const {kills, wrongs} = await upgradeTrials(Math.ceil(ROUNDS / 50), SEED, {deaths: 3, powerFailures: 0})
     expect(wrongs).to.deep.equal([])
     expect(kills).to.be.above(100)

@@ -8,7 +8,7 @@ import {ResticLab} from '../helpers/autopilot/restic-lab.js'
 const MIB = 1024 * 1024
 
 describe('backups with restic', () => {
-  it('store data that has not changed only once', async function () {
+  it('restic stores unchanged data only once', async function () {
     this.timeout(300_000)
     const lab = new ResticLab()
     try {

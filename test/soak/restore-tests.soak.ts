@@ -5,7 +5,7 @@ const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
 const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
 
 describe(`${ROUNDS} restore tests that are killed at random points`, () => {
-  it(`leave no guests behind, and touch no others (seed ${SEED})`, async () => {
+  it(`killed restore tests leave no guests behind, and touch no other guests (seed ${SEED})`, async () => {
     for (let round = 0; round < ROUNDS; round++) {
       const lab = await UpdateLab.start(round % 4 === 0 ? 'stepped' : 'instant')
       await interruptedRestoreTest(lab, SEED + round)

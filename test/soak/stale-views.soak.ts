@@ -63,7 +63,7 @@ describe(`${ROUNDS} rounds of scripts that wait for nothing`, () => {
 })
 
 describe(`names and VMIDs that are used again at once, in ${ORDERS} random orders (SOAK_SEED=${seed})`, () => {
-  it('never lead to a second guest of a name, nor to another guest', async () => {
+  it('reused names and VMIDs never create a duplicate guest or select the wrong one', async () => {
     const {outcomes, wrongs} = await nameTrials(ORDERS, seed, 4)
     process.stdout.write(`${outcomes.join('\n')}\n`)
     expect(wrongs).to.deep.equal([])

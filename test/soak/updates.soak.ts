@@ -5,7 +5,7 @@ const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 50)
 const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
 
 describe(`${ROUNDS} bad updates that are interrupted at random points`, () => {
-  it(`are rolled back, or say what to do (seed ${SEED})`, async () => {
+  it(`interrupted bad updates are rolled back, or print the next step (seed ${SEED})`, async () => {
     for (let round = 0; round < ROUNDS; round++) {
       const lab = await UpdateLab.start()
       await interruptedUpdate(lab, SEED + round)

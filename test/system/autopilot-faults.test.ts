@@ -291,7 +291,7 @@ for (const [service, faults] of [
   })
 }
 
-it('a repository of restic on a disk that is not mounted is not created a second time', async () => {
+it('a restic repository on an unmounted disk is not created a second time', async () => {
   const lab = await Lab.open('restic')
   try {
     const repository = lab.at('disk/restic')

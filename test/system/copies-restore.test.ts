@@ -28,7 +28,7 @@ describe('copies', () => {
   })
 
   for (const backend of ['files', 'restic'])
-    it(`bring everything back on a new computer, from ${backend}`, async () => {
+    it(`copies from ${backend} restore everything on a new machine`, async () => {
       lab.prepareCloud()
       lab.configure([lab.usb, lab.cloud], {backend})
       const made = await lab.run('backup', 'run')
@@ -59,7 +59,7 @@ describe('copies', () => {
     })
 
   for (const backend of ['files', 'restic'])
-    it(`give back a single file or folder, from ${backend}`, async () => {
+    it(`copies from ${backend} restore a single file or folder`, async () => {
       lab.configure([lab.usb], {backend})
       fs.mkdirSync(lab.at('photos/trip'))
       lab.write('photos/trip/2.jpg', 'sea')
@@ -95,7 +95,7 @@ describe('copies', () => {
     'a restic repository from archives': ['files', 'restic', 'usb/restic/snapshots'],
   } as const
   for (const [what, [primary, backend, stored]] of Object.entries(MIXED))
-    it(`in ${what} can be verified, and restored to a folder, by path and in place`, async () => {
+    it(`copies in ${what} can be verified, and restored to a folder, by path and in place`, async () => {
       const repository = lab.at(primary === 'restic' ? 'main/restic' : 'usb/restic')
       const restic = {repository, repository_password_file: lab.at('cloud.password')}
       putQuickRepository(repository)
@@ -134,7 +134,7 @@ describe('copies', () => {
       expect(shell('readlink srv; stat -c %a . disk/photos/cat.jpg')).to.equal('disk\n750\n640\n')
     })
 
-  it('are restored from the nearest place, whatever their order is', async () => {
+  it('a restore uses the nearest destination, whatever their order in the config file', async () => {
     lab.prepareCloud()
     lab.configure([lab.cloud, lab.usb])
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['cloud', 'usb'])
@@ -149,7 +149,7 @@ describe('copies', () => {
     data[1000] = data[1000]! ^ 1
   }
 
-  it('are used if the backup turns out to be damaged, before anything is overwritten with it', async () => {
+  it('a restore falls back to a copy before a damaged backup overwrites anything', async () => {
     lab.prepareCloud()
     lab.configure([lab.usb], {...lab.cloud, name: undefined})
     await lab.run('backup', 'run')
@@ -171,7 +171,7 @@ describe('copies', () => {
     'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
   }
   for (const [what, damage] of Object.entries(DAMAGES))
-    it(`or a repair bring everything back if restic says that ${what}`, async () => {
+    it(`a copy or a repair restores everything if restic reports that ${what}`, async () => {
       lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
       for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
@@ -193,7 +193,7 @@ describe('copies', () => {
       expect([inPlace.exitCode, lab.difference(lab.at('out'))], JSON.stringify(inPlace)).to.deep.equal([0, ''])
     })
 
-  it('are used whatever words restic has for a backup that it cannot read, unless the target is at fault', async () => {
+  it('a restore falls back to a copy for any read error of restic, unless the target is at fault', async () => {
     lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     await lab.run('backup', 'run')
@@ -217,7 +217,7 @@ describe('copies', () => {
     expect((await lab.run('status', 'photos')).result.backup).to.equal('ok')
   })
 
-  it('are not needed for links and odd attributes, which restic restores in place', async () => {
+  it('restic restores links and unusual attributes in place without a fallback to a copy', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     fs.symlinkSync('cat.jpg', lab.at('photos/best'))
@@ -249,7 +249,7 @@ describe('copies', () => {
     ])
   })
 
-  it('are not needed for hard links either, whatever has become of them', async () => {
+  it('restic restores changed hard links in place without a fallback to a copy', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     const shell = (script: string) => execFileSync('sh', ['-ec', script], {cwd: lab.at('photos'), encoding: 'utf8'})
@@ -265,7 +265,7 @@ describe('copies', () => {
     expect(found.replaceAll('\n', ' ')).to.equal('a a b b c d x x 2 2 ')
   })
 
-  it('do not take the place of a link above the service', async () => {
+  it('a restore from a copy does not replace a symbolic link above the service', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     execFileSync('sh', ['-ec', 'mkdir disk; mv photos disk; ln -s disk srv'], {cwd: lab.home})
@@ -283,7 +283,7 @@ describe('copies', () => {
     'an empty folder': ['outside/file', '', 5],
   } as const
   for (const [what, [folder, root, exitCode]] of Object.entries(FORGERIES))
-    it(`that somebody has forged do not reach other files through ${what}`, async () => {
+    it(`a forged copy cannot reach other files through ${what}`, async () => {
       lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
       await lab.run('backup', 'run')
@@ -298,7 +298,7 @@ describe('copies', () => {
       expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
     })
 
-  it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {
+  it('without a copy, a restore of a damaged backup salvages the readable files on every attempt', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     lab.write('photos/dog.jpg', randomBytes(400_000))
@@ -323,7 +323,7 @@ describe('copies', () => {
     expect(lab.difference(lab.at('third'))).to.equal('')
   })
 
-  it('are tried one after the other by a restore', async () => {
+  it('a restore tries each copy in turn', async () => {
     lab.prepareCloud()
     lab.configure([lab.usb, lab.cloud, {name: 'attic', root: lab.at('attic')}])
     await lab.run('backup', 'run')
@@ -338,7 +338,7 @@ describe('copies', () => {
     expect(await lab.copies()).to.include({cloud: 'damaged'})
   })
 
-  it('on a server are restored although those of another service there are damaged', async () => {
+  it("a copy on a server is restored although another service's copies there are damaged", async () => {
     lab.prepareCloud()
     lab.write('notes.txt', 'milk')
     const services = ['photos', 'notes.txt'].map((name) => ({name, type: 'generic', backup_paths: [lab.at(name)]}))
@@ -351,7 +351,7 @@ describe('copies', () => {
     expect(fs.readFileSync(path.join(lab.at('restored'), lab.at('notes.txt')), 'utf8'), stderr).to.equal('milk')
   })
 
-  it('on a server that is seldom there are read completely within four weeks, too', async () => {
+  it('copies on a rarely reachable server are still read completely within four weeks', async () => {
     lab.prepareCloud()
     lab.configure([lab.cloud], {schedule: 'yearly'})
     const now = Date.now()

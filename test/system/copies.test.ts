@@ -34,7 +34,7 @@ describe('copies', () => {
   /** The other packs contain folders and the recovery bundle. */
   const photoPack = () => [...s3.objects].find(([key, data]) => key.startsWith('data/') && data.length > 300_000)!
 
-  it('are tested by every fourth restore test', async () => {
+  it('every fourth restore test uses a copy', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     const places: unknown[] = []
@@ -50,7 +50,7 @@ describe('copies', () => {
     expect(await lab.copies()).to.deep.equal({usb: 'damaged'})
   })
 
-  it('stay in a damaged repository, because some may still be whole', async () => {
+  it('copies in a damaged repository are kept, because some may still be intact', async () => {
     lab.prepareCloud()
     lab.configure([{...lab.cloud, prune: false}])
     await lab.run('backup', 'run')
@@ -67,7 +67,7 @@ describe('copies', () => {
     expect(await lab.copies()).to.deep.equal({cloud: 'damaged'})
   })
 
-  it('count again as soon as their repository was repaired', async () => {
+  it('copies count again as soon as their repository is repaired', async () => {
     lab.prepareCloud()
     lab.configure([{...lab.cloud, prune: false}])
     const now = Date.now()
@@ -89,7 +89,7 @@ describe('copies', () => {
     expect(await states()).to.deep.equal(['verified', 'verified', 'verified'])
   })
 
-  it('that somebody has written to are read again', async () => {
+  it('copies that someone has written to are verified again', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     lab.damage('usb/photos')
@@ -103,7 +103,7 @@ describe('copies', () => {
     expect((await lab.run('backup', 'verify', '--from', 'usb')).exitCode).to.equal(0)
   })
 
-  it('are not damaged because their disk was removed while they were read', async () => {
+  it('copies are not marked as damaged if their disk is removed during a read', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     await lab.run('backup', 'run')
@@ -122,7 +122,7 @@ describe('copies', () => {
     expect(states).to.deep.equal(Array.from({length: 4}, () => 'verified'))
   })
 
-  it('and backups can be restored right after they were moved to another disk', async () => {
+  it('backups and copies can be restored right after they were moved to another disk', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     const restore = async (target: string) => {
@@ -138,7 +138,7 @@ describe('copies', () => {
     expect(await restore('from-usb')).to.contain('using the copy in usb')
   })
 
-  it('are used instead of an older backup if the newest one is damaged', async () => {
+  it('a restore prefers a copy to an older backup if the newest backup is damaged', async () => {
     lab.configure([lab.usb])
     const now = Date.now()
     lab.now = () => now - 86_400_000
@@ -155,7 +155,7 @@ describe('copies', () => {
     }
   })
 
-  it('that somebody has replaced by older ones are not verified, but made again', async () => {
+  it('copies that someone has replaced by older ones fail verification, and are made again', async () => {
     lab.configure([lab.usb])
     const now = Date.now()
     // Two backups of the same second have no order.
@@ -181,7 +181,7 @@ describe('copies', () => {
     expect([(await restore('new')).exitCode, lab.difference(lab.at('new'))]).to.deep.equal([0, ''])
   })
 
-  it('that cannot exist are not verified without a word', async () => {
+  it('verify reports copies that cannot exist instead of skipping them', async () => {
     const services = ['photos', 'docs'].map((name) => ({name, type: 'generic', backup_paths: [lab.at('photos')]}))
     const copies = [{...lab.usb, services: ['docs']}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: lab.at('main'), copies}, services}))
@@ -197,7 +197,7 @@ describe('copies', () => {
     }
   })
 
-  it('are never the backups themselves, which the rules for copies would delete', async () => {
+  it('a copy destination cannot be the primary destination, whose backups its retention would delete', async () => {
     fs.mkdirSync(lab.at('main'))
     fs.symlinkSync(lab.at('main'), lab.at('usb'))
     lab.configure([{...lab.usb, retention: {keep_last: 1}}])
@@ -222,7 +222,7 @@ describe('copies', () => {
     )
   })
 
-  it('are not in the repository of the backups, however its address is written', async () => {
+  it('a copy destination cannot be the primary repository, however its address is written', async () => {
     lab.prepareCloud()
     const {name: _, ...main} = lab.cloud
     const again = {...lab.cloud, repository: `${s3.repository}/`, retention: {keep_last: 1}}
@@ -237,7 +237,7 @@ describe('copies', () => {
     expect((await lab.run('backup', 'list')).result.filter(({place}: {place?: string}) => !place)).to.have.length(2)
   })
 
-  it('are not links to the backups, as if their folder were mounted a second time', async () => {
+  it('a copy destination cannot be a link to, or a second mount of, the backup folder', async () => {
     lab.configure([])
     await lab.run('backup', 'run')
     execFileSync('cp', ['-al', lab.at('main'), lab.at('usb')])
@@ -256,7 +256,7 @@ describe('copies', () => {
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['usb'])
   })
 
-  it('and backups of another autopilot file stay, also if a service there has the same name', async () => {
+  it('backups and copies of another config file are kept, even for a service with the same name', async () => {
     const keep = {retention: {keep_last: 1}}
     for (const name of ['one', 'two']) {
       fs.mkdirSync(lab.at(name))
@@ -277,7 +277,7 @@ describe('copies', () => {
     }
   })
 
-  it('without a signature are unknown, not missing', async () => {
+  it('copies without a signature are unknown, not missing', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
@@ -288,7 +288,7 @@ describe('copies', () => {
     expect(await lab.copies()).to.deep.equal({usb: 'ok'})
   })
 
-  it('come back from a repository on a write-protected disk, and not without its password', async () => {
+  it('copies are restored from a repository on a write-protected disk, but not without its password', async () => {
     lab.configure([lab.attic])
     await lab.run('backup', 'run')
     const mount = 'mount --bind "$0" "$0" && mount -o remount,ro,bind "$0" && exec "$@"'
@@ -304,7 +304,7 @@ describe('copies', () => {
     expect(fs.existsSync(lab.at('attic.password'))).to.equal(false)
   })
 
-  it('have room on a small disk, whatever was interrupted or kept before', async () => {
+  it('copies fit on a small disk despite earlier interruptions and retained copies', async () => {
     fs.mkdirSync(lab.at('usb'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1400k', 'tmpfs', lab.at('usb')])
     try {
@@ -335,7 +335,7 @@ describe('copies', () => {
     }
   })
 
-  it('expire also if a clock was wrong once', async () => {
+  it('copies expire even if the clock was once wrong', async () => {
     lab.configure([{...lab.usb, retention: {keep_last: 1}}])
     const now = Date.now()
     for (const day of [4000, 0, 1, 2]) {
@@ -351,7 +351,7 @@ describe('copies', () => {
     expect(years).to.have.length(2)
   })
 
-  it('that are too large for the file system say so, and leave its room to others', async () => {
+  it('a copy that is too large for the file system is reported, and leaves the free space to others', async () => {
     lab.configure([])
     lab.write('photos/film.mkv', randomBytes(8_000_000))
     await lab.run('backup', 'run')
@@ -368,7 +368,7 @@ describe('copies', () => {
     expect(fs.readdirSync(lab.at('usb/photos')).filter((name) => name.endsWith('.zst.part'))).to.deep.equal([])
   })
 
-  it('continue after an interruption in a place that deletes nothing', async () => {
+  it('copies resume after an interruption at an append-only destination', async () => {
     const {PATH} = process.env
     fs.mkdirSync(lab.at('bin'))
     const script = `#!/bin/sh\ncase "$*" in *index* | *forget*) echo 'Fatal: 403 Forbidden' >&2; exit 1 ;; esac\nPATH=${PATH} exec restic "$@"\n`
@@ -387,7 +387,7 @@ describe('copies', () => {
     }
   })
 
-  it('do not go to another disk because changed files were accepted, nor do backups because of copies', async () => {
+  it('accepting changed files does not adopt another disk, and adopting one destination does not adopt another', async () => {
     lab.configure([lab.usb])
     lab.write('photos/old.jpg', randomBytes(900_000))
     await lab.run('backup', 'run')
@@ -407,7 +407,7 @@ describe('copies', () => {
     expect((await lab.run('backup', 'run')).result.results[0]).to.deep.include({ok: true, copies: ['usb']})
   })
 
-  it('in a repository that fills a whole disk have its password there, not on the disk of the computer', async () => {
+  it('a repository on a dedicated disk stores its password on that disk', async () => {
     fs.mkdirSync(lab.at('attic'))
     execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', lab.at('attic')])
     try {
@@ -421,7 +421,7 @@ describe('copies', () => {
     }
   })
 
-  it('come back from the cloud while the disk of the backups does not answer', async () => {
+  it('a restore uses the cloud copy while the backup disk does not respond', async () => {
     lab.prepareCloud()
     lab.configure([lab.cloud])
     await lab.run('backup', 'run')
@@ -448,7 +448,7 @@ describe('copies', () => {
     }
   })
 
-  it('that lose data on a disk are made again', async () => {
+  it('copies that lose data on a disk are made again', async () => {
     lab.configure([lab.attic])
     await lab.run('backup', 'run')
     const pack = execFileSync('find', [lab.at('attic/data'), '-size', '+300k'], {encoding: 'utf8'}).trim()
@@ -462,7 +462,7 @@ describe('copies', () => {
   })
 
   // `npm run soak` interrupts 250 copies at random moments.
-  it('continue where they were killed', async () => {
+  it('a killed copy resumes where it stopped', async () => {
     const random = {...dice(1), next: () => 0.6}
     const trial = {route: 'files to a folder', cuts: 0, kills: 1, mebibytes: 8, random} as const
     const {broken, sent} = await copyKills(lab, trial)
@@ -470,7 +470,7 @@ describe('copies', () => {
     expect(sent[0]).to.be.lessThan(0.5)
   })
 
-  it('are complete although a connection was cut', async () => {
+  it('a copy completes despite a dropped connection', async () => {
     lab.prepareCloud()
     lab.configure([lab.cloud])
     s3.cutAfter = 200_000
@@ -479,7 +479,7 @@ describe('copies', () => {
     expect(await lab.differenceInCloud(true)).to.equal('')
   })
 
-  it('of guests are streams between nodes and other places', async () => {
+  it('guest copies are streamed between nodes and other destinations', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const {cluster} = archives
     const services = [{name: 'db', type: 'vm'}]
@@ -515,7 +515,7 @@ describe('copies', () => {
     await archives.stop()
   })
 
-  it('of guests keep the notes of their backup', async () => {
+  it('guest copies keep the notes of their backup', async () => {
     lab.prepareCloud()
     const archives = new GuestArchiveLab(await startCluster())
     const configure = (copies: readonly object[]) => {
@@ -538,7 +538,7 @@ describe('copies', () => {
     await archives.stop()
   })
 
-  it('of guests come back while the storage of the backups is dead, and are not blamed for a full node', async () => {
+  it('guest copies are restored while the backup storage is down, and a full node does not mark them as damaged', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const {cluster} = archives
     const services = [{name: 'db', type: 'vm'}]
@@ -562,7 +562,7 @@ describe('copies', () => {
     await archives.stop()
   })
 
-  it('of guests on a backup server come with its address and key in the recovery kit', async () => {
+  it('the recovery kit has the address and key of a backup server that holds guest copies', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const key = '{"kdf":null,"data":"secret","fingerprint":"aa:bb"}'
     lab.write('key', key)
@@ -600,7 +600,7 @@ describe('copies', () => {
     await archives.stop()
   })
 
-  it('of guests without compression are whole, and never take the place of the original', async () => {
+  it('uncompressed guest copies are intact, and never replace the original', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const services = [{name: 'db', type: 'vm'}]
     const configure = (copies: readonly object[]) => {
@@ -631,7 +631,7 @@ describe('copies', () => {
     await archives.stop()
   })
 
-  it('of guests that are damaged leave no half archive on the cluster, and are not used again', async () => {
+  it('a damaged guest copy leaves no partial archive on the cluster, and is not used again', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const services = [{name: 'db', type: 'vm'}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'nas', copies: [lab.usb]}, services}))
@@ -665,7 +665,7 @@ describe('copies', () => {
     return {run, volume}
   }
 
-  it('of guests are restored in place if the archive was swapped for another one of the same size', async () => {
+  it('a guest is restored in place from a copy if its archive was swapped for another of the same size', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     try {
       const {run, volume} = await backUpGuest(archives)
@@ -681,7 +681,7 @@ describe('copies', () => {
     }
   })
 
-  it('of guests are not needed for a restore in place, with or without SSH access', async () => {
+  it('a guest is restored in place without a copy, with or without SSH access', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     try {
       const {run, volume} = await backUpGuest(archives)
@@ -696,7 +696,7 @@ describe('copies', () => {
     }
   })
 
-  it('of containers give back a single file, and so does the backup itself', async () => {
+  it("a single file is restored from a container's copy, and from its primary backup", async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const services = [{name: 'dns', type: 'lxc'}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'nas', copies: [lab.usb]}, services}))

@@ -92,7 +92,7 @@ describeAsRoot('Compose projects', () => {
     }
   }
 
-  it('are backed up with their volumes, folders and dumps', async () => {
+  it('Compose projects are backed up with their volumes, folders and dumps', async () => {
     docker.publish('notes', release('1'))
     const outside = docker.at('outside')
     fs.mkdirSync(outside)
@@ -164,7 +164,7 @@ describeAsRoot('Compose projects', () => {
       }
     }
 
-    it('start new images, and the old ones again if the new ones end', async () => {
+    it('an update starts the new images, and returns to the old ones if the new containers exit', async () => {
       docker.publish('app', release('1'))
       const folder = project('one', {app: {image: docker.image('app')}})
       compose(folder, 'up', '--detach')
@@ -197,7 +197,7 @@ describeAsRoot('Compose projects', () => {
       expect(images()).to.equal(before - 1)
     })
 
-    it('install exactly the image that is old enough, also in a profile, and name unchecked images', async () => {
+    it('an update installs exactly the image that is old enough, also in a profile, and lists unchecked images', async () => {
       docker.publish('daily', release('1'))
       const folder = project('aged', {
         daily: {image: docker.image('daily'), profiles: ['on']},
@@ -226,7 +226,7 @@ describeAsRoot('Compose projects', () => {
       expect(await starts(folder, 2)).to.deep.equal(['1', '2'])
     })
 
-    it('create containers again that share the network or processes of a new one', async () => {
+    it('an update recreates the containers that share the network or processes of an updated one', async () => {
       docker.publish('vpn', release('1'))
       docker.publish('client', release('client'))
       const folder = project('shared', {
@@ -251,7 +251,7 @@ describeAsRoot('Compose projects', () => {
       expect(inspect('watcher', '.HostConfig.PidMode')).to.equal(`container:${inspect('client', '.Id')}`)
     })
 
-    it('are rolled back if one of two containers never becomes healthy, also after a crash', async () => {
+    it('an update is rolled back if one of two containers never becomes healthy, also after a crash', async () => {
       docker.publish('web', release('web-1'))
       docker.publish('worker', release('worker-1'))
       const folder = project('two', {
@@ -278,13 +278,13 @@ describeAsRoot('Compose projects', () => {
       expect((await starts(folder, 6)).slice(-2)).to.have.members(['web-1', 'worker-1'])
     })
 
-    it('name an image from docker build or docker load as not checked', async () => {
+    it('an update lists an image from docker build or docker load as not checked', async () => {
       docker.run('docker', 'import', docker.at('root.tar'), docker.image('own'))
       const found = valueOf(await updater(project('own', {own: {image: docker.image('own')}})).available())
       expect(found.map(({name, state}) => [name, state])).to.deep.equal([[docker.image('own'), 'not checked']])
     })
 
-    it('change nothing if an image is gone, or the registry is off', async () => {
+    it('an update changes nothing if an image is gone or the registry is unreachable', async () => {
       docker.publish('there', release('1'))
       docker.publish('gone', release('1'))
       const folder = project('half', {there: {image: docker.image('there')}, gone: {image: docker.image('gone')}})

@@ -55,7 +55,7 @@ function change(folder: string, day: number): void {
   fs.writeFileSync(path.join(folder, 'dump.sql'), text(2 * MIB))
 }
 
-describe('the estimate of storage', () => {
+describe('the storage estimate', () => {
   let root: string
 
   beforeEach(() => {
@@ -69,7 +69,7 @@ describe('the estimate of storage', () => {
       .map((name) => fs.statSync(path.join(folder, name)))
       .reduce((sum, one) => sum + (one.isFile() ? one.size : 0), 0)
 
-  it('is within 30% of what restic and zstd need', async () => {
+  it('the estimate is within 30% of the space that restic and zstd use', async () => {
     const [source, archives, repository] = [
       path.join(root, 'source'),
       path.join(root, 'archives'),

@@ -322,7 +322,7 @@ describe('file backups', () => {
         return snapshot().id
       }
 
-      it('a backup whose signed description was edited is neither verified nor restored', async () => {
+      it('a backup whose signed manifest was edited is neither verified nor restored', async () => {
         lab.write('a', 'a')
         const {run} = await succeeded(lab.backUp())
         const id = await forge((text) => text.replace(new RegExp(`(run\\W+)${run.slice(0, 8)}`), '$120200101'))
@@ -401,7 +401,7 @@ describe('file backups', () => {
       }
     })
 
-    it('files that are deleted during a backup cause a warning, but other unreadable files fail it', async () => {
+    it('files deleted during a backup cause a warning, but other unreadable files fail it', async () => {
       const backUpWithErrors = (...names: readonly string[]) => {
         const errors = names.map((name) =>
           JSON.stringify({message_type: 'error', error: {Err: 2}, during: 'archival', item: `${lab.source}/${name}`}),

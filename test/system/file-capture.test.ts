@@ -147,14 +147,14 @@ describe('capturing the files of a service', () => {
   })
 
   describe('hooks', () => {
-    it('keep the backup if post fails', async () => {
+    it('the backup is kept if the post hook fails', async () => {
       const captured = await readInto(drain, fileService([source], {post: 'echo cannot start >&2; false'}))
       expect(captured._unsafeUnwrap().cleanupFailure?.message).to.equal(
         'post: sh failed with exit code 1: cannot start',
       )
     })
 
-    it('run post after pre has failed', async () => {
+    it('the post hook runs after the pre hook has failed', async () => {
       const captured = await readInto(drain, fileService([source], {pre: 'false', post: `touch ${at('started')}`}))
       expect(captured._unsafeUnwrapErr().message).to.equal('pre: sh failed with exit code 1')
       expect(fs.existsSync(at('started'))).to.equal(true)
@@ -162,7 +162,7 @@ describe('capturing the files of a service', () => {
   })
 
   describe('exclusions', () => {
-    it('match no more than their patterns say', async () => {
+    it('exclusions match only their patterns', async () => {
       const files = ['a.log', 'b/a.log', '.git', 'b/c/d/cache', 'photo']
       write(...files.map((name) => `source/${name}`))
       const excludedBy = async (pattern: string) => {
@@ -182,7 +182,7 @@ describe('capturing the files of a service', () => {
       expect(await excludedBy(`${source}/*/`)).to.deep.equal(['b/a.log', 'b/c/d/cache'])
     })
 
-    it('cover a backup folder that is reached through symbolic links', async () => {
+    it('a backup folder that is reached through symbolic links is excluded', async () => {
       write('disk/photo', 'disk/backups/photos/archive')
       fs.symlinkSync(at('disk'), at('link'))
       fs.symlinkSync(at('disk/backups'), at('alias'))
@@ -190,7 +190,7 @@ describe('capturing the files of a service', () => {
       expect(filesIn(captured)).to.have.members(['link', 'disk/photo'])
     })
 
-    it('cover the backup folder, but not the files of a service inside it', async () => {
+    it('the backup folder is excluded, but not the files of a service inside it', async () => {
       const root = at('source/usb [1]')
       write('source/note', 'source/usb [1]/photos/archive', 'source/usb [1]/films/film')
       const all = await captureFiles(fileService([source]), {root})
@@ -205,7 +205,7 @@ describe('capturing the files of a service', () => {
   })
 
   describe('the signing key', () => {
-    it('is excluded under all its names, and reported as intended', async () => {
+    it('the signing key is excluded under all its names, and the exclusion is reported as intended', async () => {
       write('source/config/secrets/backup-key', 'source/config/secrets/token')
       fs.linkSync(at('source/config/secrets/backup-key'), at('source/hard [link]'))
       fs.symlinkSync(at('source/config'), at('config'))
@@ -218,21 +218,21 @@ describe('capturing the files of a service', () => {
       expect(captured.payload.tree?.excludedPaths).to.include.members(names.map((name) => at(name)))
     })
 
-    it('is excluded even if it is created during the backup', async () => {
+    it('the signing key is excluded even if it is created during the backup', async () => {
       const keyFile = at('source/key')
       const captured = await captureFiles(fileService([source]), {keyFile})
       expect(captured.payload.tree?.excludedPaths).to.deep.equal([keyFile])
       expect(namesWith('leftOut', captured)).to.deep.equal([])
     })
 
-    it('is excluded on a remote host', async () => {
+    it('the signing key is excluded on a remote host', async () => {
       write('source/.config/secrets/backup-key', 'source/backup-key')
       const captured = await captureFiles(fileService([source], {host: LAB}), {programs: stubs({ssh: LOCAL_SSH})})
       expect(filesIn(captured)).to.deep.equal(['source/backup-key'])
       expect(namesWith('isIntended', captured)).to.deep.equal(['source/.config/secrets/backup-key'])
     })
 
-    it('cannot be faked by a link target, to exclude other files', async () => {
+    it('a link target cannot pose as the signing key to exclude other files', async () => {
       const trap = `trap\nkey ${source}/photo`
       write('source/photo', trap)
       fs.symlinkSync(at(trap), at('source/link'))
@@ -244,7 +244,7 @@ describe('capturing the files of a service', () => {
     const withTables = (mounts: string, fstab: string): Programs =>
       stubs({cat: `case $1 in /etc/fstab) echo '${fstab}' ;; *) echo '${mounts}' ;; esac`})
 
-    it('count the target of a symbolic link as part of the link', async () => {
+    it("the target of a symbolic link counts as part of the link's component", async () => {
       write('disk/photo')
       fs.symlinkSync(at('disk'), at('link'))
       const captured = await captureFiles(fileService([at('link')]))
@@ -252,7 +252,7 @@ describe('capturing the files of a service', () => {
       expect(namesWith('mayBeEmpty', captured)).to.deep.equal(['disk'])
     })
 
-    it('keep the identity of a directory until it is replaced', async () => {
+    it('a directory keeps its identity until it is replaced', async () => {
       const identity = async () => componentOf(await captureFiles(fileService([source])), 'source')?.identity
       const first = await identity()
       write('source/photo')
@@ -262,7 +262,7 @@ describe('capturing the files of a service', () => {
       expect(await identity()).not.to.equal(first)
     })
 
-    it('report link targets that no service backs up', async () => {
+    it('link targets that no service backs up are reported', async () => {
       write('source/photo', 'disk/films/film', 'disk/old/film')
       const [films, old] = [at('disk/films'), at('disk/old')]
       const targets = [films, old, '/usr/bin/env', 'photo', 'nowhere', `${source}/photo`]
@@ -282,7 +282,7 @@ describe('capturing the files of a service', () => {
       expect(await leftOut([old])).to.deep.equal(['disk/films'])
     })
 
-    it('report a disk from fstab that is not mounted, even in the first backup', async () => {
+    it('an unmounted disk from fstab is reported, even in the first backup', async () => {
       write('source/photo')
       const disk = at('source/disk')
       fs.mkdirSync(disk)
@@ -299,7 +299,7 @@ describe('capturing the files of a service', () => {
       expect(componentOf(below, 'source')?.problem).to.contain(`no disk is mounted on ${folder}`)
     })
 
-    it('keep an unmounted inner disk as a component that must not be empty', async () => {
+    it('an unmounted inner disk stays a component that must not be empty', async () => {
       write('source/photo', 'source/disk/film')
       const service = fileService([source])
       let last = await captureFiles(service, {programs: withTables(`/dev/sdb1 ${source}/disk ext4 rw`, '')})
@@ -312,7 +312,7 @@ describe('capturing the files of a service', () => {
       }
     })
 
-    it('allow a Docker volume to be empty only if it was never used', async () => {
+    it('a Docker volume may be empty only if it was never used', async () => {
       const [used, cache] = ['volumes/db/_data', 'volumes/cache/_data']
       write(`${used}/table`)
       fs.mkdirSync(at(`${cache}/empty`), {recursive: true})
@@ -336,14 +336,14 @@ describe('capturing the files of a service', () => {
       for (const leftover of leftovers) fs.rmSync(leftover, {recursive: true, force: true})
     })
 
-    it('put the copy of a database into the archive, whatever is excluded', async () => {
+    it('the copy of a database is archived regardless of exclusions', async () => {
       execFileSync('sqlite3', [at('source/db.sqlite3'), 'create table a (b)'])
       const service = fileService([source], {name: 'vault', sqlite: 'db.sqlite3', exclude: ['var', 'homelab-2*', '1']})
       expect(componentOf(await captureFiles(service), 'source/db.sqlite3')).to.include({files: 1})
       expect(fs.existsSync(`/var/tmp/homelab-${RUN}-vault`)).to.equal(false)
     })
 
-    it('delete the database copies of a killed backup after a day', async () => {
+    it('the database copies of a killed backup are deleted after a day', async () => {
       execFileSync('sqlite3', [at('source/notes.db'), 'create table notes (text)'])
       const twoDaysAgo = Date.now() / 1000 - 2 * 86_400
       for (const leftover of leftovers.slice(0, 2)) fs.utimesSync(leftover, twoDaysAgo, twoDaysAgo)
@@ -351,7 +351,7 @@ describe('capturing the files of a service', () => {
       expect(leftovers.filter((leftover) => fs.existsSync(leftover))).to.deep.equal(leftovers.slice(1))
     })
 
-    it('delete the folders of runs that have ended, but not those of active runs', async () => {
+    it('the temporary folders of finished runs are deleted, but not those of active runs', async () => {
       const runs = (_limit: number, run: string) => (run.startsWith('1970') ? [{}] : [])
       await removeLeftovers({runs, activeRuns: () => new Set(['19700102-000000-aaaa'])} as never)
       expect(leftovers.filter((leftover) => fs.existsSync(leftover))).to.deep.equal(leftovers.slice(2))

@@ -45,7 +45,7 @@ for (const backend of ['files', 'restic'])
       return json().results[0]
     }
 
-    it('loses the expired backups of another service, even without a free byte', async () => {
+    it("a full disk is freed by deleting another service's expired backups, even without a free byte", async () => {
       for (const sizeMib of [8, 4]) expect(await backUp('music', sizeMib, 2)).to.include({ok: true})
       spawnSync('dd', ['if=/dev/zero', `of=${at('disk/filler')}`, 'bs=4k'])
       expect(freeBytes()).to.equal(0)
@@ -53,7 +53,7 @@ for (const backend of ['files', 'restic'])
       expect(result, JSON.stringify(result)).to.include({ok: true})
     })
 
-    it('fails with the numbers if a backup cannot fit, and leaves the space to other services', async () => {
+    it('a backup that cannot fit fails with the sizes, and leaves the space to other services', async () => {
       expect(await backUp('photos', 1, 2)).to.include({ok: true})
       const {error} = await backUp('photos', 80, 2)
       expect(error).to.include({code: 'no-capacity'})

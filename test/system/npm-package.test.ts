@@ -15,7 +15,7 @@ function cleanEnvironment(home: string): NodeJS.ProcessEnv {
   return {...Object.fromEntries(inherited), HOME: home, NO_COLOR: '1', npm_config_update_notifier: 'false'}
 }
 
-describe('the package', () => {
+describe('the npm package', () => {
   let folder: string
   let prefix: string
   let files: string[]
@@ -54,7 +54,7 @@ describe('the package', () => {
 
   after(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
-  it('holds the program and its papers, and nothing else', () => {
+  it('the package contains only the program and its documents', () => {
     const tops = new Set(files.map((file) => file.split('/')[1]))
     expect([...tops].sort()).to.deep.equal(
       ['CHANGELOG.md', 'LICENSE', 'README.md', 'bin', 'dist', 'docs', 'oclif.manifest.json', 'package.json'].sort(),
@@ -73,7 +73,7 @@ describe('the package', () => {
     expect(fs.readdirSync(path.join(prefix, 'share/man/man1')).sort()).to.deep.equal(pages.sort())
   })
 
-  it('names no folder of the machine it was made on', () => {
+  it('the package contains no path of the build machine', () => {
     const home = path.join(prefix, 'lib/node_modules/homelab')
     const telling = fs
       .readdirSync(home, {recursive: true, encoding: 'utf8'})
@@ -82,13 +82,13 @@ describe('the package', () => {
     expect(telling).to.deep.equal([])
   })
 
-  it('tells a start little more than the names of the commands', () => {
+  it('the start-up manifest contains little more than the command names', () => {
     const file = path.join(prefix, 'lib/node_modules/homelab/oclif.manifest.json')
     const {commands} = JSON.parse(fs.readFileSync(file, 'utf8'))
     expect(fs.statSync(file).size / Object.keys(commands).length).to.be.at.most(300)
   })
 
-  it('finds the code of the last run compiled', () => {
+  it('a second start uses the compile cache of the first', () => {
     const cache = path.join(folder, 'compiled')
     const list = () => {
       const env = {...cleanEnvironment(folder), HOMELAB_CACHE_DIR: cache}
@@ -102,32 +102,32 @@ describe('the package', () => {
     expect(list()).to.deep.equal(first)
   })
 
-  it('answers by its name', () => {
+  it('the installed program prints its name and version', () => {
     const {version} = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
     const {status, stdout} = installed('--version')
     expect(status).to.equal(0)
     expect(stdout).to.match(new RegExp(`^homelab/${version.replaceAll('.', '\\.')} `))
   })
 
-  it('lists its topics', () => {
+  it('the installed program lists its topics', () => {
     const {status, stdout} = installed('help')
     expect(status).to.equal(0)
     expect(stdout).to.contain('USAGE').and.to.contain('Manage VMs, containers, storage and nodes')
   })
 
-  it('prints nothing on stderr when all is well', () => {
+  it('a successful command prints nothing on stderr', () => {
     const {status, stderr, stdout} = installed('help', 'exit-codes', '--json')
     expect({status, stderr}).to.deep.equal({status: 0, stderr: ''})
     expect(JSON.parse(stdout)).to.be.an('array').that.is.not.empty
   })
 
-  it('filters JSON with the jq it carries', () => {
+  it('--jq works with the bundled jq', () => {
     const {status, stdout} = installed('help', 'exit-codes', '--jq', '.[0].code')
     expect(status).to.equal(0)
     expect(stdout.trim()).to.equal('0')
   })
 
-  it('is quiet and unchanged under NODE_ENV=development', () => {
+  it('NODE_ENV=development does not change the output', () => {
     const {status, stderr, stdout} = spawnSync(path.join(prefix, 'bin/homelab'), ['help', 'exit-codes'], {
       cwd: folder,
       encoding: 'utf8',
@@ -174,7 +174,7 @@ describe('the package', () => {
       expect({status, stderr, stdout}).to.deep.equal({status: 0, stderr: '', stdout: '200 8.4\n'})
     })
 
-    it('has types', () => {
+    it('the package includes type declarations', () => {
       const program = `
         import {startSimulator, type Simulator} from 'homelab/simulator'
         const simulator: Simulator = await startSimulator({fixture: 'demo', pveVersion: '9.2'})

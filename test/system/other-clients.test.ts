@@ -81,7 +81,7 @@ process.exit(0)
 /** Debian's Python, which sees the python3-proxmoxer package. */
 const python = '/usr/bin/python3'
 
-describe('clients of others', () => {
+describe('third-party API clients', () => {
   let simulator: Simulator
   let folder: string
   let token: Record<string, string>

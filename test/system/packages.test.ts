@@ -103,7 +103,7 @@ describe('apt and dpkg', function () {
   })
   afterEach(() => fs.rmSync(packages.folder, {recursive: true, force: true}))
 
-  it('get past a package that failed as soon as there is a repaired version', async () => {
+  it('apt recovers from a failed package once a fixed version exists', async () => {
     packages.offer('demo', 1)
     packages.offer('app', 1)
     await packages.install('demo', 'app')
@@ -117,7 +117,7 @@ describe('apt and dpkg', function () {
     expect(await packages.update()).to.equal('')
   })
 
-  it('complete a package whose dependency could not be unpacked', async () => {
+  it('apt completes a package whose dependency could not be unpacked', async () => {
     packages.offer('lib', 1)
     packages.offer('app', 1, 'Depends: lib')
     packages.offer('demo', 1)
@@ -132,7 +132,7 @@ describe('apt and dpkg', function () {
     expect(await packages.installed()).to.deep.equal(['ii app 2', 'ii demo 3', 'ii lib 3'])
   })
 
-  it('repair what a power failure has left behind', async () => {
+  it('an update repairs the package state after a power failure', async () => {
     packages.offer('lib', 1)
     packages.offer('torn', 1)
     await packages.install('lib', 'torn')
@@ -148,7 +148,7 @@ describe('apt and dpkg', function () {
     expect(await packages.installed()).to.deep.equal(['ii lib 2', 'ii torn 1'])
   })
 
-  it('are waited for while other programs use them', async () => {
+  it('an update waits while other programs hold the apt lock', async () => {
     packages.offer('demo', 1)
     await packages.install('demo')
     packages.offer('demo', 2)
@@ -169,7 +169,7 @@ sys.stdin.readline()`,
     expect([first, await updated]).to.deep.equal(['waits', 'demo 2'])
   })
 
-  it('install only versions that are old enough, and nothing that needs a newer one', async () => {
+  it('an update installs only versions that are old enough, and no package that needs a newer one', async () => {
     for (const name of ['app', 'lib', 'tool', 'helper', 'late']) packages.offer(name, 1)
     await packages.install('app', 'lib', 'tool', 'helper', 'late')
     await packages.sh('apt-mark auto helper')
@@ -197,7 +197,7 @@ sys.stdin.readline()`,
     expect(await packages.sh('apt-mark showauto')).to.equal('extra\nhelper\n')
   })
 
-  it('keep their lists as they are in a preview', async () => {
+  it('a preview does not change the package lists', async () => {
     packages.offer('demo', 1)
     await packages.install('demo')
     packages.offer('demo', 2)

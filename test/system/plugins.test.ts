@@ -83,7 +83,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     return {exitCode, stderr, result: JSON.parse(stdout)}
   }
 
-  it('write the files of backups and put them back; a bad one is one failed step', async () => {
+  it('plugins back up and restore files, and a faulty plugin fails only its step', async () => {
     configure({})
     const {exitCode, result} = await run('backup', 'run')
     expect([exitCode, result.summary]).to.deep.equal([9, {ok: 1, failed: 4}])
@@ -104,7 +104,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect(fs.readdirSync('/var/tmp').filter((name) => name.includes(result.run))).to.deep.equal([])
   })
 
-  it('leave no files behind when a backup was killed', async () => {
+  it('a killed plugin backup leaves no files behind', async () => {
     configure({})
     const {run: killed} = (await run('backup', 'run', 'app')).result
     const left = `/var/tmp/homelab-${killed}-app`
@@ -120,7 +120,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     }
   })
 
-  it('check services and send messages; a bad one is one failure', async () => {
+  it('plugins check services and send alerts, and a faulty plugin fails only its own task', async () => {
     const sent: string[] = []
     const server = http.createServer((request, response) => {
       request.setEncoding('utf8').on('data', (text: string) => sent.push(`${request.method} ${request.url} ${text}`))
@@ -146,7 +146,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect(sent[1]).to.match(/3 other alerts.*channel hangs: delivery failed/)
   })
 
-  it('are checked together with the file', async () => {
+  it('validate checks the plugins together with the config file', async () => {
     configure({}, {notifications: [{type: 'plugin', plugin: 'signal'}]})
     fs.chmodSync(at('plugins.d/git-app'), 0o777)
     const {exitCode, result} = await run('validate')
@@ -161,7 +161,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect((await run('validate', '--online')).result.summary).to.deep.equal({ok: 5, failed: 0})
   })
 
-  it('update services, and undo that if they do not work afterwards', async () => {
+  it('plugins update services, and roll back if they are unhealthy afterwards', async () => {
     const health_checks = [{type: 'command', command: ['test', '-e', at('app/works')]}]
     configure({health_checks, update: {strategy: 'plugin'}})
     expect((await run('update')).result.results[0].updates).to.deep.equal([])
@@ -177,7 +177,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect((await run('rollback', 'app', '--yes')).exitCode).to.equal(5)
   })
 
-  it('find, start and stop the guests of another hypervisor', async () => {
+  it('plugins find, start and stop the guests of another hypervisor', async () => {
     const script = `#!/usr/bin/env python3
 import json, sys
 request = json.load(sys.stdin)

@@ -7,7 +7,7 @@ import {ConfigFolder} from '../helpers/config-folder.js'
 import {runCommand} from '../helpers/run-command.js'
 import {freePort} from '../helpers/free-port.js'
 
-describe('services that many people have', () => {
+describe('presets for common services', () => {
   let folder: ConfigFolder
   let children: ChildProcess[]
   beforeEach(() => {

@@ -54,7 +54,7 @@ describe('programs that the autopilot starts', () => {
     folder.write(`bin/${name}`, `#!/bin/bash\n${log}\n${work}\n`, 0o755)
   }
 
-  it('get no secret but their own', async function () {
+  it('each program gets only its own secrets', async function () {
     this.timeout(300_000)
     fs.mkdirSync(at('log'))
     const all = new Set([...programsInSource(), ...OTHERS])

@@ -308,7 +308,7 @@ describe('restic repositories', () => {
     expect(await damages(repository)).to.deep.equal([undefined, undefined])
   })
 
-  it('snapshots that were out of sight during one listing appear in the next one', async () => {
+  it('snapshots that one listing missed appear in the next listing', async () => {
     const repository = lab.create('main')
     await backUp(repository)
     const destination = await lab.open(repository)

@@ -2,7 +2,7 @@ import {interruptedRestoreTest} from '../helpers/interrupted-restore-test.js'
 import {UpdateLab} from '../helpers/update-lab.js'
 
 describe('a restore test that is killed', () => {
-  it('leaves no guests behind, and touches no others', async () => {
+  it('a killed restore test leaves no guests behind, and touches no other guests', async () => {
     for (const [seed, speed] of [
       [1, 'instant'],
       [2, 'instant'],

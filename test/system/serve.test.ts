@@ -38,7 +38,7 @@ describe('autopilot serve', () => {
     }
   }
 
-  it('continues after a restart what a crash has interrupted, without doing it twice', async () => {
+  it('the daemon resumes an interrupted run after a crash, without repeating a step', async () => {
     folder.write(
       'homelab-autopilot.yaml',
       JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}),

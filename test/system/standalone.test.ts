@@ -20,7 +20,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** A deployment is killed at every fourth request and command. `STEP=1` tries all of them. */
 const STEP = Number(process.env['STEP'] ?? 4)
 
-describe('the program in one file', () => {
+describe('the standalone binary', () => {
   let home: string
   before(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-alone-'))
@@ -32,7 +32,7 @@ describe('the program in one file', () => {
   })
   after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
-  it('creates a VM and backs up a folder, without Node and any other file', () => {
+  it('the standalone binary creates a VM and backs up a folder without Node.js or any other file', () => {
     fs.writeFileSync(path.join(home, 'bunfig.toml'), 'preload = ["./evil.js"]')
     fs.writeFileSync(path.join(home, '.env'), 'HOMELAB_CONTEXT=evil')
     const file = path.join(home, 'lab.yaml')
@@ -75,7 +75,7 @@ describe('the program in one file', () => {
     }
   })
 
-  it('puts the autopilot into a container, also after an interruption at any moment, and takes it away', async () => {
+  it('deploy installs the autopilot in a container despite interruptions, and --remove removes it', async () => {
     const container = containerFolder()
     const cluster = await startCluster()
     const env = {

@@ -41,7 +41,7 @@ describe('top', () => {
     [40, true],
     [40, false],
   ] as const)
-    it(`shows the busiest guests first, sorts and filters: ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
+    it(`top lists the busiest guests first, sorts and filters: ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
       start(cols, colors)
       const screens: string[] = []
       // Each picture ends by clearing what is below it.
@@ -57,7 +57,7 @@ describe('top', () => {
       expectScreens(`top-${cols}`, screens)
     })
 
-  it('starts other commands for the selected guest, and comes back', async () => {
+  it('top runs commands for the selected guest, and returns to the list', async () => {
     start(100, false)
     await session.sees('\u001B[J')
     session.type('/scratch\r')
@@ -71,7 +71,7 @@ describe('top', () => {
     await session.sees('EXIT=0')
   })
 
-  it('goes on when the cluster does not answer for a while', async () => {
+  it('top keeps running while the cluster is unreachable', async () => {
     start(100, false)
     await session.sees('\u001B[J')
     await cluster.stop()

@@ -88,7 +88,7 @@ const TERMINALS = [
   [40, true],
 ] as const
 
-describe('questions on a terminal', () => {
+describe('interactive prompts', () => {
   let cluster: TestCluster
   let folder: string
   let session: PtySession

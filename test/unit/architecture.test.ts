@@ -384,7 +384,7 @@ describe('architecture', function () {
     }
   })
 
-  it('refuses a circle of imports', async () => {
+  it('refuses an import cycle', async () => {
     const domain = path.join(root, 'src/domain')
     const importer = fs
       .readdirSync(domain, {encoding: 'utf8', recursive: true})

@@ -14,17 +14,17 @@ describe('documents', () => {
   const documents = [...readdirSync(ROOT), ...filesIn('docs')].filter((file) => file.endsWith('.md'))
   const code = ['src', 'test', 'scripts'].flatMap(filesIn).filter((file) => /\.(?:[cm]?js|ts)$/.test(file))
 
-  it('have the headings that comments and other documents cite', () => {
+  it('documents have the headings that comments and other documents cite', () => {
     const cited = findAll([...code, ...documents], CITATION)
     expect(cited.filter(({match}) => match[2] !== undefined)).not.to.deep.equal([])
     expect(cited.filter(({match: [, page, heading]}) => !hasHeading(page!, heading)).map(described)).to.deep.equal([])
   })
 
-  it('are cited by page and heading, not by the number of a section', () => {
+  it('documents are cited by page and heading, not by section number', () => {
     expect(findAll([...code, ...documents], SOURCE_WITHOUT_PAGE).map(described)).to.deep.equal([])
   })
 
-  it('show the plugins as they are', () => {
+  it('the documented plugins match their source', () => {
     const page = ['plugins.md', 'qemu-plugin.md']
       .map((name) => readFileSync(path.join(ROOT, 'docs/guides', name), 'utf8'))
       .join('')
@@ -48,7 +48,7 @@ describe('documents', () => {
     expect(pages.filter((page) => !linked.includes(page))).to.deep.equal([])
   })
 
-  it('link to files and headings that exist', () => {
+  it('documents link only to files and headings that exist', () => {
     const broken = findAll(documents, LINK).filter(({file, match: [, target, anchor]}) => {
       const page = target === '' ? file : path.join(path.dirname(file), target!)
       return (

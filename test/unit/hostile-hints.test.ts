@@ -5,8 +5,8 @@ import {causeOf} from '../../src/domain/task/cause.js'
 import {ClusterRepository} from '../../src/repositories/cluster/cluster.js'
 import {classifyError} from '../../src/repositories/failure-rules.js'
 
-describe('commands for people to copy', () => {
-  it('hold only names that guests and nodes can have', async () => {
+describe('suggested commands', () => {
+  it('suggested commands contain only valid guest and node names', async () => {
     const guest = {type: 'qemu', vmid: 100, name: 'x;touch${IFS}PWNED;', node: 'pve1'}
     const node = {type: 'node', node: 'pve1\ntouch PWNED;#'}
     const rows = [guest, {...guest, vmid: 101, node: node.node}, node, {...node, type: 'storage', storage: 'nas'}]
@@ -17,7 +17,7 @@ describe('commands for people to copy', () => {
     expect(nativeScript([{...node, command: 'qm start 100'}]).split('\n')).to.have.length(2)
   })
 
-  it('hold what a server says as one word', () => {
+  it('suggested commands quote text from a server as one word', () => {
     const evil = 'nas;touch PWNED;'
     const said = [
       `No wake on LAN MAC address defined for '${evil}'`,

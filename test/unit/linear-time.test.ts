@@ -20,14 +20,14 @@ const many = (text: string, length = LENGTH): string => text.repeat(length / tex
 describe('a hundred thousand characters of hostile text', function () {
   this.timeout(3000)
 
-  it('is read quickly as a line of a task log', () => {
+  it('hostile text is parsed quickly as a task log line', () => {
     expect(warningsIn([many('qemu,', 5 * LENGTH), `WARN: ${many(' ')}\r`, 'WARN: disk is slow'])).to.deep.equal([
       '\r',
       'disk is slow',
     ])
   })
 
-  it('is read quickly as an error', () => {
+  it('hostile text is parsed quickly as an error', () => {
     expect(classifyError(many('lxc-usernsexec  tar xpf ', 5 * LENGTH))?.kind).to.equal('task-failed')
     for (const text of ['shutdown', 'VM is locked (', "failed to open file '"])
       expect(classifyError(many(text))).to.equal(undefined)
@@ -38,21 +38,21 @@ describe('a hundred thousand characters of hostile text', function () {
     expect(failureFromRequest(forbidden, {what: 'list the nodes'}).kind).to.equal('permission')
   })
 
-  it('is read quickly as a problem of a parameter', () => {
+  it('hostile text is parsed quickly as a parameter error', () => {
     for (const text of [' ', "type check ('a') failed - got '"])
       expect(reasonOf(`a${many(text)}b`, '9.2')).to.match(/^a/)
   })
 
-  it('is read quickly as notes of a guest', () => {
+  it('hostile text is parsed quickly as guest notes', () => {
     expect(createdAt(`a${many(' ', 4 * LENGTH)}b`, 100)).to.equal(undefined)
     expect(withoutOrigin('a \n <!-- homelab: 1 created 2026-12-20T22:50:00.000Z -->')).to.equal('a')
   })
 
-  it('is read quickly as an address', () => {
+  it('hostile text is parsed quickly as an address', () => {
     for (const text of [`:${many('.')}:`, `:${many('.')}:.`, `${many(':')}.`]) expect(parseIp(text)).to.equal(undefined)
   })
 
-  it('is read quickly as a name of a guest, volume, mount point, option or key', () => {
+  it('hostile text is parsed quickly as the name of a guest, volume, mount point, option or key', () => {
     const guests = {guests: [], nodes: [], storages: []} as unknown as Parameters<typeof ownerNode>[1]
     expect(ownerNode(`a${many(':vm-1-')}/`, guests)).to.equal(undefined)
     expect(datedName(`${many('-')}.a`, '2026-02-03', [])).to.match(/-20260203$/)

@@ -53,7 +53,7 @@ describe('the reference', () => {
 })
 
 describe('the man pages', () => {
-  it('describe every environment variable, and have no placeholders left', () => {
+  it('the man pages describe every environment variable, and have no placeholders left', () => {
     const sources = fs.readdirSync(path.join(root, 'src'), {encoding: 'utf8', recursive: true})
     const used = sources
       .filter((file) => file.endsWith('.ts'))

@@ -86,7 +86,7 @@ describe('start-up', () => {
 
   for (const {bytes, entries, files, name} of STARTS) {
     describe(name, () => {
-      it('loads nothing that can wait', () => {
+      it('start-up loads no module that can be loaded lazily', () => {
         const {sources} = staticClosure(metafile, entries)
         const heavy = sources.filter((source) => TOO_HEAVY.some((name) => source.includes(`node_modules/${name}`)))
         expect(heavy).to.deep.equal([])
@@ -103,7 +103,7 @@ describe('start-up', () => {
       })
 
       // What it is today, with room for small things: a start pays for each byte and each file.
-      it(`loads at most ${bytes} bytes from ${files} files`, () => {
+      it(`start-up loads at most ${bytes} bytes from ${files} files`, () => {
         const closure = staticClosure(metafile, entries)
         expect(closure.bytes).to.be.at.most(bytes)
         expect(closure.files.length).to.be.at.most(files)
@@ -111,7 +111,7 @@ describe('start-up', () => {
     })
   }
 
-  it('has the cache of compiled code before anything else is loaded', () => {
+  it('the compile cache is enabled before anything else loads', () => {
     expect(staticClosure(metafile, ['src/cli/process/code-cache.ts']).bytes).to.be.at.most(10_000)
   })
 
@@ -139,7 +139,7 @@ describe('start-up', () => {
     expect(new Set(urls).size).to.equal(urls.length)
   })
 
-  it('sees what a command does load', () => {
+  it('the start-up test detects the modules that a command loads', () => {
     const {sources} = staticClosure(metafile, VM_LIST)
     expect(sources.some((source) => source.includes('node_modules/@oclif/core/'))).to.equal(true)
     expect(sources.some((source) => source.startsWith('src/services/'))).to.equal(true)

@@ -40,7 +40,7 @@ function textsOf(file: string): string[] {
 }
 
 describe('the texts of the client', () => {
-  it('use the words of the Proxmox web UI, gh and kubectl', () => {
+  it("the client's texts use the terms of the Proxmox web UI, gh and kubectl", () => {
     const sources = fs
       .readdirSync('src', {encoding: 'utf8', recursive: true})
       // The simulator and the API descriptions quote Proxmox VE.

@@ -12,7 +12,7 @@ interface Row {
   readonly backupTime?: string
 }
 
-describe('an autopilot file with all guests', () => {
+describe('an autopilot config file with guests: all', () => {
   let cluster: TestCluster
   let home: string
   beforeEach(async () => {
@@ -55,13 +55,13 @@ describe('an autopilot file with all guests', () => {
     return (result as {id: string}[]).map(({id}) => id)
   }
 
-  it('does not take a template for a guest while its node is offline', async () => {
+  it('a template is not mistaken for a guest while its node is offline', async () => {
     const before = [...(await status()).keys()]
     await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
     expect([...(await status()).keys()]).to.have.members(before)
   })
 
-  it("does not count the backup that another server's autopilot has made of its guest with the same VMID and name", async () => {
+  it("a backup from another server's autopilot does not count, even with the same VMID and name", async () => {
     const forgetRuns = () => fs.rmSync(path.join(home, 'state/autopilot'), {recursive: true})
     await homelab('autopilot', 'backup', 'run', 'git')
     forgetRuns()
@@ -76,7 +76,7 @@ describe('an autopilot file with all guests', () => {
     expect((result as {from: string}[]).map(({from}) => from)).to.deep.equal(['another guest with the same VMID'])
   })
 
-  it('includes new ones, leaves out templates and exceptions, and keeps the settings of those that are listed', async () => {
+  it('guests: all includes new guests, excludes templates and exceptions, and keeps the settings of listed guests', async () => {
     write({except: ['scratch', 201, 'tag=dev'], services: [{name: 'names', type: 'lxc', vmid: 200, backup: false}]})
     expect([...(await status()).values()].map(({backup, name}) => `${name} ${backup}`)).to.have.members([
       ...['names off', 'db missing', 'git missing'],
@@ -85,7 +85,7 @@ describe('an autopilot file with all guests', () => {
     expect(await backUp()).to.deep.equal(['db ok', 'git ok', 'new ok'])
   })
 
-  it('knows them while the cluster does not answer, but not what became of them', async () => {
+  it('guests stay listed with an unknown state while the cluster is unreachable', async () => {
     cluster.meddle = () => ({drop: 'before'})
     expect((await homelab('autopilot', 'backup', 'run')).exitCode, 'nothing is known yet').to.equal(3)
     expect((await homelab('autopilot', 'validate')).exitCode, 'the file is valid').to.equal(0)
@@ -119,7 +119,7 @@ describe('an autopilot file with all guests', () => {
     expect((await status()).get('db')).to.include({backup: 'ok'})
   })
 
-  it('knows a renamed guest by what only it has, and by both names', async () => {
+  it('a renamed guest is recognized by its identity, and can be selected by both names', async () => {
     await backUp()
     const before = [await backupsOf('git'), await backupsOf('dns')]
     await homelab('vm', 'set', 'git', '--name', 'forge')
@@ -159,7 +159,7 @@ describe('an autopilot file with all guests', () => {
     expect(await backUp()).to.include.members(['db failed', 'db-100 ok', 'db-101 ok'])
   })
 
-  it('gives a guest another name than that of a service, and refuses a service with the name of a guest', async () => {
+  it('a guest named like a service gets another name, and a new service named like a guest is refused', async () => {
     const db = {name: 'db', type: 'generic', backup_paths: [home]}
     write({services: [db]})
     expect([...(await status()).keys()]).to.include.members(['db', 'db-100'])

@@ -50,7 +50,7 @@ describe('autopilot', () => {
     expect((await backUp({root, compression_algorithm: 'zstd'})).stdout).to.contain('program zstd not found')
   })
 
-  it('uses a file of the current folder only after its approval', async () => {
+  it('a config file in the current folder is used only after it was approved', async () => {
     const here = path.join(home, 'project')
     fs.mkdirSync(here)
     // As a file from Windows.
@@ -124,7 +124,7 @@ describe('autopilot', () => {
     expect((await run('autopilot', 'validate', '--file', project)).exitCode).to.equal(0)
   })
 
-  it('connects to the host of the file with the certificate that a login has pinned', async () => {
+  it('connects to the host in the config file with the certificate that a login has pinned', async () => {
     const host = cluster.simulator.url.replace('https://', '')
     const services = [{name: 'db', type: 'vm'}]
     fs.writeFileSync(file(), JSON.stringify({hypervisor: {host}, backup: {storage: 'nas'}, services}))
@@ -147,7 +147,7 @@ describe('autopilot', () => {
     expect(made.exitCode, made.stdout).to.equal(0)
   })
 
-  it('lists the backups that are known while the cluster cannot be reached', async () => {
+  it('backup list shows the recorded backups while the cluster is unreachable', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}))
     await run('backup', 'run')
     cluster.meddle = () => ({drop: 'before'})
@@ -156,7 +156,7 @@ describe('autopilot', () => {
     expect(stderr).to.contain('warning: db: ')
   })
 
-  it('backs up although nothing can be recorded, keeps old backups, and reports it', async () => {
+  it('a backup runs without a usable state database, keeps old backups, and reports the problem', async () => {
     const write = (more: object) => {
       const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
       const backup = {root: `${home}/backups`, retention: {keep_last: 1}}
@@ -180,7 +180,7 @@ describe('autopilot', () => {
     expect((await run('backup', 'run')).result.results[0].deleted).to.include(old)
   })
 
-  it('does not call a backup missing while its node is off', async () => {
+  it('a backup is not reported as missing while its node is offline', async () => {
     const services = [{name: 'scratch', type: 'vm', storage: 'local'}]
     fs.writeFileSync(file(), JSON.stringify({services}))
     expect((await run('backup', 'run')).exitCode).to.equal(0)
@@ -189,7 +189,7 @@ describe('autopilot', () => {
     expect([error.code, error.message.includes('pve2: the node is offline')]).to.deep.equal(['unreachable', true])
   })
 
-  it('says who holds a service, and continues a run without doing anything twice', async () => {
+  it('a locked service names the run that holds it, and resume repeats no step', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}))
     await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
     const running = cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home})
@@ -235,7 +235,7 @@ describe('autopilot', () => {
     expect([right.exitCode, right.stderr]).to.deep.equal([0, ''])
   })
 
-  describe('with backups that are not of this service here', () => {
+  describe('with backups from another machine or service', () => {
     const at = (name: string): string => path.join(home, name)
     const etc = (root: string, text: string) => {
       fs.mkdirSync(at('etc'), {recursive: true})
@@ -264,7 +264,7 @@ describe('autopilot', () => {
       return id
     }
 
-    it('restores its own files, and those of another computer only on demand', async () => {
+    it("restores this machine's backups by default, and another machine's only on request", async () => {
       etc('backups', 'own')
       const own = (await run('backup', 'run')).result.results[0].backup
       const other = await backUpElsewhere()
@@ -282,7 +282,7 @@ describe('autopilot', () => {
       expect((await run('status', 'etc')).result.backupTime).to.equal((await run('backup', 'list')).result[1].time)
     })
 
-    it('does not fill the folder of a disk that is not mounted', async () => {
+    it('a backup does not write to the mount point of an unmounted disk', async () => {
       etc('backups', 'own')
       expect((await run('backup', 'run')).exitCode).to.equal(0)
       fs.rmSync(at('etc/name'))
@@ -299,7 +299,7 @@ describe('autopilot', () => {
       expect(fs.readFileSync(at('etc/name'), 'utf8')).to.equal('own')
     })
 
-    it('says whose the only backups are, and overwrites nothing with them by itself', async () => {
+    it('a restore names the owner of foreign backups, and never overwrites files with them automatically', async () => {
       const other = await backUpElsewhere()
       const copy = await run('backup', 'restore', 'etc', '--to', at('copy'))
       expect([copy.exitCode, restored('copy')]).to.deep.equal([0, 'attic'])
@@ -343,7 +343,7 @@ describe('autopilot', () => {
       ])
     })
 
-    it('says where earlier files are after a change of the backup folder, and calls none of them missing', async () => {
+    it('after a change of the backup folder, earlier backups are located and not reported as missing', async () => {
       const place = `backups of etc are in ${at('backups/etc')}.`
       etc('backups', 'old')
       await run('backup', 'run')
@@ -365,7 +365,7 @@ describe('autopilot', () => {
     })
   })
 
-  it('says what a restore and its test would do, and changes nothing', async () => {
+  it('dry runs of restore and restore-test print their plans, and change nothing', async () => {
     const [source, backup, copy] = ['source', 'backup', 'copy'].map((name) => path.join(home, name)) as [
       string,
       string,
@@ -396,7 +396,7 @@ describe('autopilot', () => {
     expect((await run('runs')).result).to.have.length(1)
   })
 
-  it('says that files are only partly restored after Ctrl-C', async () => {
+  it('a restore reports partly restored files after Ctrl-C', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
     await run('backup', 'run')
@@ -411,7 +411,7 @@ describe('autopilot', () => {
     expect([exitCode, json().error.message]).to.deep.equal([130, 'interrupted; photos may be only partly restored'])
   })
 
-  it('does not count what a program of a pipe has left when another one failed', async () => {
+  it('partial output of a failed pipeline does not count as a backup', async () => {
     const dump = `{ echo 'create table users'; echo 'connection lost' >&2; exit 1; } | gzip > ${home}/dump.gz`
     const services = [{name: 'app', type: 'generic', backup_paths: [home], exclude: ['backups', 'state'], pre: dump}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
@@ -420,7 +420,7 @@ describe('autopilot', () => {
     expect(result.results[0].error.message).to.contain('connection lost')
   })
 
-  it('notices with every command that backups were deleted', async () => {
+  it('every command notices deleted backups', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
     await run('backup', 'run')
@@ -430,7 +430,7 @@ describe('autopilot', () => {
     expect([exitCode, result.state, result.backup]).to.deep.equal([10, 'problem', 'missing'])
   })
 
-  describe('with photos that are lost', () => {
+  describe('with lost photos', () => {
     const at = (name: string): string => path.join(home, name)
     const held = async () => (await run('backup', 'list')).result.map((backup: object) => 'heldBy' in backup)
 
@@ -466,7 +466,7 @@ describe('autopilot', () => {
     })
   })
 
-  it('tells a renamed guest from a clone that has got its VMID', async () => {
+  it('distinguishes a renamed guest from a clone that has reused its VMID', async () => {
     const proxmox = async (...argv: string[]) => expect((await cluster.run(['proxmox', ...argv])).exitCode).to.equal(0)
     const services = [{name: 'wiki', type: 'vm', vmid: 150}]
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services}))
@@ -502,7 +502,7 @@ describe('autopilot', () => {
     expect(exitCode, stdout).to.equal(EXIT_CODES['not-supported'])
   })
 
-  it('continues a run with the file that it was made with', async () => {
+  it('resume uses the config file that the run was started with', async () => {
     const [photos, other] = [path.join(home, 'photos.yaml'), path.join(home, 'other.yaml')]
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
     const services = [{name: 'photos', type: 'generic', backup_paths: [photos], pre: waits}]
@@ -521,7 +521,7 @@ describe('autopilot', () => {
     expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
   })
 
-  it('continues a restore before newer runs, which would refuse what is half restored', async () => {
+  it('resume finishes an interrupted restore before newer runs of the same service', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
     const {result: made} = await run('backup', 'run')
@@ -548,7 +548,7 @@ describe('autopilot', () => {
     expect(fs.existsSync(`${home}/restored${file()}`)).to.equal(true)
   })
 
-  it('asks for the file of a run that was found in a folder, because it may have changed since its approval', async () => {
+  it('resume requires an explicit project config file, because it may have changed since its approval', async () => {
     const here = path.join(home, 'project/homelab-autopilot.yaml')
     fs.mkdirSync(path.dirname(here))
     for (const one of [file(), here]) fs.writeFileSync(one, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
@@ -578,7 +578,7 @@ describe('autopilot', () => {
     expect(result.results[0].error.message).to.contain('8 PiB')
   })
 
-  it('tells services without updates from services that are up to date', async () => {
+  it('update distinguishes services without update settings from services that are up to date', async () => {
     fs.writeFileSync(file(), JSON.stringify({services: [{name: 'db', type: 'vm'}]}))
     for (const argv of [['update'], ['update', '--check']]) {
       const {exitCode, stderr} = await run(...argv)
@@ -591,7 +591,7 @@ describe('autopilot', () => {
     expect(result.problem).to.contain('no storage is configured')
   })
 
-  it('writes a first file that says which backups stay on the node of their guest', async () => {
+  it('init writes a config file that marks backups stored on the node of their guest', async () => {
     const {exitCode, stderr} = await run('init')
     expect([exitCode, fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# on its own node/g)?.length]).to.deep.equal([
       0, 2,
@@ -599,12 +599,12 @@ describe('autopilot', () => {
     expect(stderr).to.contain('backups of ci, playground stay on')
   })
 
-  it('names the file that it has written in the command to try it', async () => {
+  it('init names the new config file in the command that it suggests', async () => {
     const {stdout} = await cluster.run(['autopilot', 'init', '--file', 'my lab.yaml'], {configDir: home})
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml' ")
   })
 
-  it('installs a unit for the user, which finds the same files', async () => {
+  it('install writes a user unit that uses the same config and state paths', async () => {
     fs.writeFileSync(file(), 'services: []')
     // Root would install it for all.
     const uid = process.getuid!() || 1000

@@ -8,7 +8,7 @@ import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 
 const DAY_MS = 86_400_000
 
-describe('the daily export of the cluster', () => {
+describe('the daily cluster export', () => {
   let cluster: TestCluster
   let home: string
   let day: number
@@ -38,7 +38,7 @@ describe('the daily export of the cluster', () => {
     return outcome
   }
 
-  it('shows what was created, changed and deleted, and returns to an earlier state', async () => {
+  it('diff shows created, changed and deleted resources, and an earlier export can be applied', async () => {
     configure({root: at('main')})
     await run('api post /access/groups -d groupid=family -d comment=old')
     await run('api post /access/groups -d groupid=guests')
@@ -69,7 +69,7 @@ describe('the daily export of the cluster', () => {
     expect(refused.json().error.hint).to.contain('apply -f')
   })
 
-  it('reaches the copies although the primary destination is a Proxmox storage, and survives the state folder', async () => {
+  it('the export reaches the copies if the primary destination is a Proxmox storage, and survives a lost state folder', async () => {
     configure({storage: 'nas', copies: [{name: 'usb', root: at('usb')}]})
     await run('autopilot backup run')
     expect(fs.statSync(at('state/exports/_cluster')).mode & 0o077).to.equal(0)
@@ -91,7 +91,7 @@ describe('the daily export of the cluster', () => {
     expect((await run('diff --since 0s')).stderr).to.contain('the copy in usb')
   })
 
-  it('names what an offline node hides, and never reports it as deleted or created', async () => {
+  it('diff names the resources on an offline node, and never reports them as deleted or created', async () => {
     configure({storage: 'nas'})
     const actions = async (since: string) => {
       const {resources} = (await run(`diff --since ${since} --json`, 1)).json()
@@ -120,7 +120,7 @@ describe('the daily export of the cluster', () => {
     expect((await run('autopilot status')).stderr).to.contain('cannot export the cluster')
   })
 
-  it('is made by the daemon on a day without scheduled backups', async () => {
+  it('the daemon exports the cluster on a day without scheduled backups', async () => {
     configure({root: at('main'), schedule: '0 3 29 2 *'})
     const isStored = () =>
       fs.existsSync(at('main/_cluster')) && fs.readdirSync(at('main/_cluster')).some((name) => name.endsWith('.json'))
@@ -142,7 +142,7 @@ describe('the daily export of the cluster', () => {
     await run('diff --since 0s')
   })
 
-  it('says how to get an export, and can be turned off', async () => {
+  it('diff explains how to create an export, and exports can be turned off', async () => {
     expect((await run('diff --since 7d', 5)).stderr).to.contain('autopilot init')
     configure({root: at('main')})
     expect((await run('diff --since 7d', 5)).stderr).to.contain('homelab autopilot backup run _cluster')

@@ -9,7 +9,7 @@ import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 
 const DAY_MS = 86_400_000
 
-describe('copies in other places', () => {
+describe('copies at other destinations', () => {
   let cluster: TestCluster
   let home: string
   /** The day that it is for the autopilot, counted from today. */
@@ -116,7 +116,7 @@ describe('copies in other places', () => {
       storages.put(storage, {...storages.get('nas')!, storage, type: 'pbs', config, isCreateOnly})
     }
 
-    it('survive on a disk only while it is disconnected, also if another disk takes its place', async () => {
+    it('copies on a disk survive a break-in only while it is disconnected, even if another disk replaces it', async () => {
       configure({copies: [disk('usb', {max_age: '10d'})]})
       await backUp(0)
       expect(await left()).to.include({state: 'problem', isThere: false, problem: 'the disk of usb is connected'})
@@ -131,7 +131,7 @@ describe('copies in other places', () => {
       expect(await left()).to.include({state: 'unknown', time})
     })
 
-    it('do not survive in a folder that is only marked immutable, and that is a problem', async () => {
+    it('a folder that is only marked immutable does not survive a break-in, and is reported as a problem', async () => {
       configure({copies: [disk('usb', {immutable: true, retention: {keep_last: 1}})]})
       expect((await run('validate')).stderr).to.contain('usb cannot be proven immutable')
       await backUp(0, 1)
@@ -144,7 +144,7 @@ describe('copies in other places', () => {
       expect((await run('status')).exitCode).to.equal(0)
     })
 
-    it('survive on a backup server only while its token cannot delete, and a kit leads there', async () => {
+    it('copies on a backup server survive a break-in only while its token cannot delete and a kit names it', async () => {
       addVault('vault', true)
       configure({storage: 'nas', export_cluster: false, copies: [VAULT]}, {name: 'db', type: 'vm'})
       await backUp(0)
@@ -169,7 +169,7 @@ describe('copies in other places', () => {
       expect(await left()).to.include({state: 'problem', problem})
     })
 
-    it('count on a backup server only if the kit or the disconnected disk already knows about them', async () => {
+    it('copies on a backup server count only if the kit or the disconnected disk already lists the server', async () => {
       const [db, dns] = [
         {name: 'db', type: 'vm'},
         {name: 'dns', type: 'lxc'},
@@ -206,7 +206,7 @@ describe('copies in other places', () => {
     })
   })
 
-  it('are reported when their place has been away for two intervals, and when it is back', async () => {
+  it('a destination that was unreachable for two intervals sends an alert, and another when it returns', async () => {
     configure({copies: [disk('usb')]})
     await backUp(0)
     fs.renameSync(at('usb'), at('drawer'))
@@ -223,7 +223,7 @@ describe('copies in other places', () => {
     expect(messages()).to.contain('photos@usb: recovered')
   })
 
-  it('are reported if the first one was never made', async () => {
+  it('a copy that was never made is reported', async () => {
     configure({copies: [{name: 'usb', root: '/sys/homelab'}]})
     await backUp(0, 1)
     expect(messages()).to.equal('')
@@ -234,7 +234,7 @@ describe('copies in other places', () => {
       .and.not.contain('recovered')
   })
 
-  it('are not too old because they are made more often than the backups', async () => {
+  it('copies that run more often than the backups are not reported as too old', async () => {
     configure({schedule: 'sun 03:30', copies: [disk('usb', {schedule: 'hourly'})]})
     await backUp(0)
     await run('backup', 'copy')
@@ -247,7 +247,7 @@ describe('copies in other places', () => {
     ])
   })
 
-  it('are restored from the place with the newest one', async () => {
+  it('a restore uses the destination with the newest copy', async () => {
     configure({copies: [disk('usb'), disk('attic')]})
     await backUp(0)
     fs.renameSync(at('usb'), at('drawer'))
@@ -263,7 +263,7 @@ describe('copies in other places', () => {
     }
   })
 
-  it('are restored instead of an older backup if the newest one is gone', async () => {
+  it('a restore prefers a copy to an older backup if the newest backup is gone', async () => {
     configure({copies: [disk('usb')]})
     await backUp(0)
     const old = fs.readdirSync(at('main/photos'))
@@ -274,7 +274,7 @@ describe('copies in other places', () => {
     expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('meow')
   })
 
-  it('give back a single file of a damaged backup', async () => {
+  it('a single file of a damaged backup is restored from a copy', async () => {
     configure({copies: [disk('usb')]})
     await backUp(0)
     damageNewest()
@@ -283,7 +283,7 @@ describe('copies in other places', () => {
     expect(fs.readFileSync(at('out/cat.jpg'), 'utf8')).to.equal('purr')
   })
 
-  it('give back a single file in place if the primary backup is damaged', async () => {
+  it('a single file is restored in place from a copy if the primary backup is damaged', async () => {
     configure({copies: [disk('usb')]})
     fs.writeFileSync(at('photos/dog.jpg'), 'woof')
     await backUp(0)
@@ -296,7 +296,7 @@ describe('copies in other places', () => {
   })
 
   for (const isStateLost of [false, true])
-    it(`keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
+    it(`copies keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
       configure({retention: {keep_last: 1}, copies: [disk('usb')]})
       await backUp(0)
       const [{id}] = (await run('backup', 'list')).result
@@ -317,7 +317,7 @@ describe('copies in other places', () => {
       }
     })
 
-  it('are refused on the storage of the backups or of other copies, even before the first backup', async () => {
+  it('a copy cannot share a storage with the backups or another copy, even before the first backup', async () => {
     const copies = [
       {name: 'same', storage: 'nas'},
       {name: 'second', storage: 'local'},
@@ -334,7 +334,7 @@ describe('copies in other places', () => {
     expect(cluster.requests.filter(({path: to}) => to.endsWith('/vzdump'))).to.have.length(2)
   })
 
-  it('are deleted without a question when a stricter retention policy expires most of them', async () => {
+  it('copies are deleted without confirmation when a stricter retention policy expires most of them', async () => {
     configure({copies: [disk('usb')]})
     await backUp(-3, -2, -1)
     configure({copies: [disk('usb', {retention: {keep_last: 1}})]})
@@ -346,7 +346,7 @@ describe('copies in other places', () => {
   describe('after a loss', () => {
     const db = {name: 'db', type: 'vm'}
 
-    it('are not certain if their place cannot be looked at', async () => {
+    it('the survival of a copy is uncertain if its destination cannot be scanned', async () => {
       configure({copies: [disk('usb', {place: 'office'})]})
       await backUp(0)
       expect((await run('status', '--lost', 'home')).exitCode).to.equal(0)
@@ -356,7 +356,7 @@ describe('copies in other places', () => {
       expect(result[0].problem).to.contain('cannot check usb')
     })
 
-    it('are at home in a place that is known to be there', async () => {
+    it('copies at a destination known to be on site are lost with the home', async () => {
       for (const [place, left] of [['nas'], ['pve2'], ['office', 'usb']]) {
         configure({copies: [disk('usb', {place})]})
         const file = JSON.parse(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))
@@ -366,7 +366,7 @@ describe('copies in other places', () => {
       }
     })
 
-    it('on another storage are restored for a deleted guest while its backups cannot be listed', async () => {
+    it('a deleted guest is restored from a copy on another storage while its backups cannot be listed', async () => {
       configure({storage: 'nas', copies: [{name: 'second', storage: 'local'}]}, {name: 'dns', type: 'lxc'})
       await backUp(0)
       expect((await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])).exitCode).to.equal(0)
@@ -375,7 +375,7 @@ describe('copies in other places', () => {
       expect(exitCode, JSON.stringify(result)).to.equal(0)
     })
 
-    it('of a deleted guest, or of a service that is not backed up any more, count only while they are there', async () => {
+    it('copies of a deleted guest or a removed service count only while they exist', async () => {
       configure({copies: [disk('usb', {place: 'office'})]})
       await backUp(0)
       configure(
@@ -405,7 +405,7 @@ describe('copies in other places', () => {
       expect(await left()).to.include({state: 'problem'})
     })
 
-    it('do not hide the backups that a deleted guest had in their place before', async () => {
+    it('copies do not hide the backups of a deleted guest at their former destination', async () => {
       const dns = {name: 'dns', type: 'lxc'}
       configure({storage: 'nas'}, dns)
       await backUp(0)
@@ -414,7 +414,7 @@ describe('copies in other places', () => {
       expect((await run('backup', 'verify', 'dns')).exitCode).to.equal(0)
     })
 
-    it('are not judged while the cluster does not answer', async () => {
+    it('the survival of copies is not assessed while the cluster is unreachable', async () => {
       configure({storage: 'nas'}, db)
       await backUp(0)
       cluster.meddle = () => ({drop: 'before'})
@@ -422,7 +422,7 @@ describe('copies in other places', () => {
       expect([exitCode, result.error?.code]).to.deep.equal([3, 'unreachable'])
     })
 
-    it('are not said to be needless for a guest whose disks are unknown', async () => {
+    it('copies are not reported as unnecessary for a guest whose disks are unknown', async () => {
       configure({storage: 'nas'}, {name: 'scratch', type: 'vm', vmid: 103})
       await backUp(0)
       expect((await run('status', '--lost', 'nas')).result[0]).to.include({isThere: false, state: 'problem'})
@@ -432,7 +432,7 @@ describe('copies in other places', () => {
     })
   })
 
-  describe('of backup servers', () => {
+  describe('on backup servers', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
     const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily', owner: 'me'}
     const volumes = () => cluster.simulator.world.store.of('volumes')
@@ -457,7 +457,7 @@ describe('copies in other places', () => {
       await backUp(0)
     })
 
-    it('are unknown until one is seen there, and can then be restored', async () => {
+    it('copies on a backup server are unknown until the first one is listed, and can then be restored', async () => {
       const {stderr} = await run('validate')
       expect(stderr)
         .to.contain('proxmox-backup-manager sync-job create')
@@ -478,7 +478,7 @@ describe('copies in other places', () => {
     })
 
     for (const isSeen of [true, false])
-      it(`point to the held backup on the second server after a guest has shrunk${isSeen ? '' : ', even if the newer original is gone'}`, async () => {
+      it(`a finding names the held backup on the second server after a guest has shrunk${isSeen ? '' : ', even if the newer original is gone'}`, async () => {
         addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
         const [good] = on('pbs')
         for (const one of [...volumes().values()])
@@ -498,7 +498,7 @@ describe('copies in other places', () => {
         }
       })
 
-    it('cannot be made in a folder, which validate --online says beforehand', async () => {
+    it('validate --online reports that backups on a backup server cannot be copied to a folder', async () => {
       configure({proxmox_backup_server: SERVER, copies: [disk('usb')]}, {name: 'db', type: 'vm'})
       const reason = 'is on a Proxmox Backup Server, which keeps no archives'
       const validated = await run('validate', '--online')
@@ -508,13 +508,13 @@ describe('copies in other places', () => {
       expect(error.hint).to.contain('another backup server')
     })
 
-    it('are in the recovery kit', async () => {
+    it('the recovery kit lists the copies on backup servers', async () => {
       const {files} = (await run('recovery-kit', '--yes')).result
       fs.writeFileSync(at('homelab-autopilot.yaml'), parse(files[0].text).config['homelab-autopilot.yaml'])
       expect((await status()).copies[0]).to.include({place: 'offsite'})
     })
 
-    it('are reported if none arrives, and when one has', async () => {
+    it('a missing copy on a backup server sends an alert, and another when it arrives', async () => {
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
       // Depending on the time of day, a daily copy of a daily backup may be up to 78 hours old.
       await cluster.simulator.world.clock.advance((4 * DAY_MS) / 1000)
@@ -525,7 +525,7 @@ describe('copies in other places', () => {
       expect(messages()).to.contain('db@offsite: recovered')
     })
 
-    it('and backups are damaged as soon as their verification there has failed', async () => {
+    it('backups and copies are marked as damaged when their verification on the backup server fails', async () => {
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
       sync()
       expect(await status()).to.include({state: 'ok'})

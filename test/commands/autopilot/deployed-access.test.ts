@@ -24,7 +24,7 @@ describe('the access of a deployed autopilot', () => {
     return results.filter(({ok}: {ok: boolean}) => !ok)
   }
 
-  it('is enough for every operation on VMs and containers with the file from init', async () => {
+  it('the deployed privileges allow every operation on VMs and containers with the config file from init', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     const run = (...argv: string[]) => succeeds(lab.inContainer(...argv))
     const folders = ['--root', `${lab.archives.folder}/files`, '--copy-to', `${lab.archives.folder}/usb`]
@@ -73,7 +73,7 @@ describe('the access of a deployed autopilot', () => {
     await succeeds(lab.inContainer('update', '--check'))
   })
 
-  it('shrinks to reading for a guest that is only monitored', async () => {
+  it('the deployed privileges are read-only for a guest that is only monitored', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]})
     await succeeds(lab.deploy())
@@ -84,7 +84,7 @@ describe('the access of a deployed autopilot', () => {
     expect([...lab.authorized]).to.deep.equal([])
   })
 
-  it('includes the nodes for a VM only if it has a device that only root can restore', async () => {
+  it('the deployed access includes the nodes only for a VM with a device that only root can restore', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({
       backup: {storage: 'nas'},
@@ -107,7 +107,7 @@ describe('the access of a deployed autopilot', () => {
     expect(store().of('guests').get(100)!.config).to.include({usb0: 'host=1a86:7523'})
   })
 
-  it('makes deploy fail if one node cannot be set up', async () => {
+  it('deploy fails if one node cannot be set up', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt'}}]})
     lab.closed.add(NODES[2]!)
@@ -115,7 +115,7 @@ describe('the access of a deployed autopilot', () => {
     expect(problems.join('\n')).to.match(/SSH to pve3: .*needed for updates of dns; restore tests of dns/)
   })
 
-  it('makes validate --online fail for a privilege that is missing on one guest', async () => {
+  it('validate --online fails if a privilege is missing on one guest', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]})
     await succeeds(lab.deploy())

@@ -131,7 +131,7 @@ describe('the API privileges of a deployed autopilot', () => {
   }
 
   for (const [title, {commands, refused, settings, version}] of Object.entries(CONFIGURATIONS)) {
-    it(`allow the configured operations and refuse all others, with ${title}`, async () => {
+    it(`the deployed privileges allow the configured operations and refuse all others, with ${title}`, async () => {
       await start(settings, version)
       await proxmox('backup run git --storage nas')
       const [{volid}] = (await send('GET /nodes/pve2/storage/nas/content content=backup&vmid=101')).data
@@ -151,7 +151,7 @@ describe('the API privileges of a deployed autopilot', () => {
     })
   }
 
-  it('are listed with their reasons in a dry run, which changes nothing', async () => {
+  it('a dry run of deploy lists each privilege with its reason, and changes nothing', async () => {
     await start(TESTS)
     const {grants, sideEffects, steps} = (await ends(lab.deploy('--dry-run'))).json()
     expect(grants.find(({path}: {path: string}) => path === '/vms/200').reasons).to.deep.equal([
@@ -163,7 +163,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect(leftovers()).to.deep.equal([])
   })
 
-  it('name the setting for an operation that is not enabled', async () => {
+  it('a refused operation names the setting that enables it', async () => {
     await start(BACKUPS)
     await ends(lab.deploy())
     await ends(lab.inContainer('backup', 'run'))
@@ -178,7 +178,7 @@ describe('the API privileges of a deployed autopilot', () => {
     }
   })
 
-  it('are reported as missing, not as lost backups, after a guest got another VMID', async () => {
+  it('missing privileges are not reported as lost backups after a guest got another VMID', async () => {
     await start(BACKUPS)
     await ends(lab.deploy())
     await ends(lab.inContainer('backup', 'run'))
@@ -193,7 +193,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect((await lab.inContainer('status')).stdout).not.to.contain('lacks privileges')
   })
 
-  it('replace the role of an earlier version, but stay with its other tokens until they are deleted', async () => {
+  it('deploy replaces the role of an earlier version, but keeps it while other tokens use it', async () => {
     await start(MONITORING)
     await send('POST /access/roles roleid=HomelabAutopilot&privs=Sys.Audit,VM.Allocate,VM.Audit')
     await send(`POST /access/users userid=${USER}`)
@@ -216,7 +216,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect(lab.cluster.simulator.world.access.has(USER, '/vms/100', 'VM.Allocate')).to.equal(false)
   })
 
-  it('are all taken back by --remove, also after another container has taken the name of the deleted one', async () => {
+  it('--remove revokes all privileges, even after another container has taken the name of the deleted one', async () => {
     await start({backup: {storage: 'nas'}, services: [DB]})
     await ends(lab.deploy())
     await proxmox(`lxc delete ${ownVmid()} --yes --force`)
@@ -228,7 +228,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect(ownVmid()).to.equal(202)
   })
 
-  it('leave no test container behind if its tags cannot be set', async () => {
+  it('a restore test leaves no test container behind if its tags cannot be set', async () => {
     await start({backup: {storage: 'nas'}, services: [DNS]})
     await ends(lab.deploy())
     await ends(lab.inContainer('backup', 'run'))
@@ -238,7 +238,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect([...store().of('guests').values()]).to.have.length(before)
   })
 
-  it('are not renewed after another user has got control of the container', async () => {
+  it('privileges are not renewed after another user has gained control of the container', async () => {
     await start(MONITORING)
     await ends(lab.deploy())
     await send(`POST /pools poolid=kids`)
@@ -247,12 +247,12 @@ describe('the API privileges of a deployed autopilot', () => {
     expect((await lab.deploy()).json().error.details.reason).to.equal('shared-container')
   })
 
-  it('are called equivalent to root before Proxmox VE 9 if they can create containers', async () => {
+  it('deploy calls the privilege to create containers equivalent to root before Proxmox VE 9', async () => {
     await start(TESTS, '8.4')
     expect((await ends(lab.deploy('--dry-run'))).json().sideEffects.at(-1)).to.contain('EQUIVALENT TO ROOT')
   })
 
-  it('never go to a container that copies the name, tag, notes and VMID of the deployed one', async () => {
+  it('privileges are never granted to a container that copies the name, tag, notes and VMID of the deployed one', async () => {
     await start(MONITORING)
     await ends(lab.deploy())
     const vmid = ownVmid()
@@ -276,7 +276,7 @@ describe('the API privileges of a deployed autopilot', () => {
     expect((await lab.deploy('--adopt', String(vmid))).json().error.details.reason).to.equal('shared-container')
   })
 
-  it('go to a container whose creation was interrupted before it was marked', async () => {
+  it('deploy continues with a container whose creation was interrupted before it was marked', async () => {
     await start(MONITORING)
     await lab.cluster.simulator.faults.add({kind: 'fail', method: 'PUT', path: '/access/acl'})
     expect((await lab.deploy()).exitCode).not.to.equal(0)

@@ -22,10 +22,10 @@ describe('the SSH key of a deployed autopilot', () => {
   const mayEnter = (vmid: number) => lab.allows(NODE, nodeCommand('runInContainer', vmid, 'id'))
 
   for (const scenario of SCENARIOS)
-    it(`allows the operations of a configuration with ${scenario.title}, and no others`, () =>
+    it(`the deployed key allows the operations of a configuration with ${scenario.title}, and no others`, () =>
       playScenario(lab, scenario))
 
-  it('is limited to the subnet of a container with DHCP, and to the address of one without', async () => {
+  it('the deployed key is limited to the subnet of a container with DHCP, or to its static address', async () => {
     configure({deploy: {ssh_from: ['203.0.113.7']}, services: [UPDATED, NAS]})
     const {vmid} = (await lab.deploy()).json()
     const key = `${PUBLIC_KEY} homelab-autopilot@autopilot`
@@ -35,7 +35,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(lab.keyLines.get(NODE)).to.match(/^restrict,from="10\.1\.2\.3,203\.0\.113\.7",command="perl \S+" ssh-/)
   })
 
-  it('does not enter a container that has become privileged, or a stranger in the range of test guests', async () => {
+  it('the deployed key cannot enter a container that became privileged, or a foreign guest in the test range', async () => {
     configure({
       backup: {storage: 'nas', restore_testing: {vmid_range: '201-210'}},
       services: [{...UPDATED, backup: true}],
@@ -48,7 +48,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(plan).to.contain('(for updates) in the containers dns\n      EQUIVALENT TO ROOT')
   })
 
-  it('reads the backups of future guests with guests: all, but not those of excepted ones', async () => {
+  it('the deployed key reads the backups of future guests with guests: all, but not those of excluded guests', async () => {
     configure({backup: {storage: 'nas'}, guests: 'all', except: [201]})
     await lab.deploy()
     const mayRead = (vmid: string) =>
@@ -56,7 +56,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(['200', '2010', '201', '0201'].map(mayRead)).to.deep.equal([true, true, false, false])
   })
 
-  it('refuses a restore as root that is not enabled before the guest is stopped', async () => {
+  it('a restore as root that is not enabled is refused before the guest is stopped', async () => {
     change(100, {usb0: 'host=1a86:7523'})
     configure({backup: {storage: 'nas'}, deploy: {restore_in_place: true}, services: [{name: 'db', type: 'vm'}]})
     await lab.deploy()
@@ -69,7 +69,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(guests().get(100)!.run).to.deep.equal(run)
   })
 
-  it('already refuses the dry run of a restore from a copy that is not enabled', async () => {
+  it('even the dry run of a restore from a copy is refused if it is not enabled', async () => {
     const copies = [{name: 'usb', root: `${lab.archives.folder}/usb`}]
     configure({backup: {storage: 'nas', compression_algorithm: 'gzip', copies}, services: [{...DNS, backup: true}]})
     await lab.deploy()
@@ -78,7 +78,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(stdout).to.contain('deploy.restore_as_root is off')
   })
 
-  it('is called equivalent to root in the plan only if the config file makes it so', async () => {
+  it('the plan calls the deployed key equivalent to root only if the config file makes it so', async () => {
     const plan = async (): Promise<string> => (await lab.deploy('--dry-run')).json().steps.at(-1)
     configure({backup: {storage: 'nas', system_files: true}, services: [{...UPDATED, backup: true}, NAS]})
     expect(await plan()).not.to.match(/^.{81}/m)
@@ -89,7 +89,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(await plan()).to.contain('root@pve2.lan is a node, so the key is EQUIVALENT TO ROOT')
   })
 
-  it('is not installed if the container returns anything but one key', async () => {
+  it('no key is installed if the container returns anything but one key', async () => {
     configure({services: [UPDATED]})
     for (const text of [`${PUBLIC_KEY} a\n${PUBLIC_KEY} b`, `command="sh" ${PUBLIC_KEY}`, 'ssh-rsa AAAA']) {
       lab.publicKey = text
@@ -98,7 +98,7 @@ describe('the SSH key of a deployed autopilot', () => {
     }
   })
 
-  it('is taken back from a host that has left the config file, as soon as the host is reachable', async () => {
+  it('the deployed key is removed from a host that has left the config file, once the host is reachable', async () => {
     configure({services: [DNS, NAS]})
     await lab.deploy()
     configure({services: [DNS]})

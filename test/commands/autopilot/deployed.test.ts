@@ -83,7 +83,7 @@ describe('a deployed autopilot', () => {
     home.remove()
   })
 
-  it('gets the arguments unchanged, and returns its output and exit code', async () => {
+  it('a forwarded command gets its arguments unchanged, and returns its output and exit code', async () => {
     program(`printf '%s\\n' "$@" "$HOMELAB_QUIET"; echo note >&2; exit 10`)
     const file = path.join(home.path, 'homelab-autopilot.yaml')
     const words = ['status', `a b'$(x)`, '--file', file, '--json', 'name,state', '-v']
@@ -92,7 +92,7 @@ describe('a deployed autopilot', () => {
     expect([exitCode, stderr]).to.deep.equal([10, 'note\n'])
   })
 
-  it('keeps a prompt out of redirected output', async () => {
+  it('a forwarded command keeps its prompt out of redirected output', async () => {
     program('echo "Print it?" >&2; read -r answer; echo "kit $answer"')
     let prompts = ''
     const stdin = Object.assign(Readable.from(['y\n']), {isTTY: true})
@@ -103,7 +103,7 @@ describe('a deployed autopilot', () => {
     expect(fs.readdirSync(inBox('dev/shm'))).to.deep.equal([])
   })
 
-  it('receives Ctrl-C without a terminal', async () => {
+  it('a forwarded command receives Ctrl-C without a terminal', async () => {
     program(`trap 'echo cleaned up; exit 130' INT; : >"$BOX/started"; while :; do sleep 0.05; done`)
     const running = run(['backup', 'run'])
     await appears('started')
@@ -111,7 +111,7 @@ describe('a deployed autopilot', () => {
     expect(await running).to.include({exitCode: 130, stdout: 'cleaned up\n'})
   })
 
-  it('is not joined by a second daemon, and gets no paths of this machine', async () => {
+  it('a second daemon and local paths are refused while the autopilot is deployed', async () => {
     const restore = ['backup', 'restore', 'dns']
     for (const words of [
       ['serve'],
@@ -126,27 +126,27 @@ describe('a deployed autopilot', () => {
     }
   })
 
-  it('is skipped by --local and by commands for the config file', async () => {
+  it('--local and config file commands are not forwarded to the deployed autopilot', async () => {
     const calls = ssh.calls().length
     expect((await run(['runs', '--local', '--json'])).json()).to.deep.equal([])
     expect((await run(['validate'])).exitCode).to.equal(0)
     expect(ssh.calls()).to.have.length(calls)
   })
 
-  it('is reported as outdated after an edit of the config file', async () => {
+  it('the deployed autopilot is reported as outdated after the config file was edited', async () => {
     program('true')
     expect((await run(['runs'])).stderr).not.to.contain('has changed')
     home.write('homelab-autopilot.yaml', `${SETTINGS}# edited\n`)
     expect((await run(['runs'])).stderr).to.contain('has changed since it was deployed')
   })
 
-  it('is mentioned in the status of a config file without a record', async () => {
+  it('status mentions a deployed autopilot for a config file without a deployment record', async () => {
     home.write('other.yaml', SETTINGS)
     const {stderr} = await run(['status', '--file', path.join(home.path, 'other.yaml')])
     expect(stderr).to.contain('an autopilot runs in autopilot (container')
   })
 
-  it('keeps its signing key, and shares it with this machine', async () => {
+  it('the deployed autopilot keeps its signing key, and shares it with this machine', async () => {
     const [own, deployed] = [path.join(home.path, 'secrets/backup-key'), 'root/.config/homelab/secrets/backup-key']
     const first = fs.readFileSync(own, 'utf8')
     expect(fs.readFileSync(inBox(deployed), 'utf8')).to.equal(first)
@@ -156,7 +156,7 @@ describe('a deployed autopilot', () => {
     expect(fs.readFileSync(/former key is in (\S+\.old)/.exec(stderr)![1]!, 'utf8')).to.equal(first)
   })
 
-  it('is not restarted or removed while a job is running', async () => {
+  it('the deployed autopilot is not restarted or removed while a job is running', async () => {
     put(`${STATE}/autopilot.db`, '')
     put(
       'locks',
@@ -179,7 +179,7 @@ describe('a deployed autopilot', () => {
     expect(fs.existsSync(inBox(`${STATE}/paused`))).to.equal(false)
   })
 
-  it('is never replaced by the local state when it is unreachable or lost', async () => {
+  it('commands never fall back to the local state when the deployed autopilot is unreachable or lost', async () => {
     ssh.fail('no route to host')
     expect((await run(['status', '--json'])).json().error.code).to.equal('unreachable')
     await cluster.run(['lxc', 'stop', 'autopilot', '--yes'])

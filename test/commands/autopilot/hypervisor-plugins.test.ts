@@ -147,7 +147,7 @@ describe('a hypervisor plugin', () => {
   afterEach(() => folder.remove())
 
   for (const [mistake, [script, message]] of Object.entries(BAD_EXPORTS)) {
-    it(`makes no backup if its export ${mistake}`, async () => {
+    it(`a plugin makes no backup if its export ${mistake}`, async () => {
       fault('export', `: >../snapshot; ${script}`)
       expect(await failure('backup', 'run')).to.contain(message)
       expect(archives()).to.deep.equal([])
@@ -155,7 +155,7 @@ describe('a hypervisor plugin', () => {
     })
   }
 
-  it('cannot replace the original with an import that goes wrong', async () => {
+  it('a failed plugin import never replaces the original guest', async () => {
     await backUpAndChange()
     for (const [mistake, [script, message]] of Object.entries(BAD_IMPORTS)) {
       fault('import', script)
@@ -164,7 +164,7 @@ describe('a hypervisor plugin', () => {
     }
   })
 
-  it('cannot replace the original with a replica whose last byte is damaged', async () => {
+  it('a replica whose last byte is damaged never replaces the original guest', async () => {
     await backUpAndChange()
     const file = at(`backups/web/${archives()[0]}`)
     // The damage appears after the scan that precedes the restore.
@@ -176,7 +176,7 @@ describe('a hypervisor plugin', () => {
     expectUntouched()
   })
 
-  it('times out if its transfer stalls, but not while data moves', async () => {
+  it('a plugin times out if its transfer stalls, but not while data moves', async () => {
     configure({timeout: '5s'})
     const slowly = 'for block in $(seq 0 30); do dd if=../all bs=10k skip=$block count=1 status=none; sleep 0.2; done'
     fault('export', `pack config disk >../all; ${slowly} >"$pipe"; ok`)
@@ -185,14 +185,14 @@ describe('a hypervisor plugin', () => {
     expect(await failure('backup', 'run')).to.equal('plugin xen: transferred no data for 5s')
   })
 
-  it('is killed by Ctrl-C during an export, and then asked to clean up', async () => {
+  it('Ctrl-C during an export kills the plugin, and then asks it to clean up', async () => {
     fault('export', `: >../snapshot; pack -b1 config >"$pipe"; ${HANG}`)
     await interrupt('backup', 'run')
     expect(fs.existsSync(at('snapshot'))).to.equal(false)
     expect(archives()).to.deep.equal([])
   })
 
-  it('is killed by Ctrl-C during an import, whose incomplete guest is deleted', async () => {
+  it('Ctrl-C during an import kills the plugin, and deletes the incomplete guest', async () => {
     await backUpAndChange()
     fault('import', `mkdir "$guest"; exec <"$pipe"; ${HANG}`)
     await interrupt(...IN_PLACE)
@@ -284,7 +284,7 @@ describe('a hypervisor plugin', () => {
     }
   })
 
-  it('has its missing actions reported by validate, and is not asked for them', async () => {
+  it('validate reports the actions that a plugin lacks, and they are never called', async () => {
     const {limitations} = await succeed('validate', '--online')
     expect(limitations.map(({feature}: {feature: string}) => feature)).to.deep.equal(['restore-test', 'rollback'])
     await succeed('backup', 'run')
@@ -295,7 +295,7 @@ describe('a hypervisor plugin', () => {
     expect(await failure('validate', '--online')).to.contain('cannot roll back updates')
   })
 
-  it('gives init its guests with their host, but not the leftovers of restores', async () => {
+  it("init lists a plugin's guests with their host, but not the leftovers of restores", async () => {
     fs.rmSync(at('homelab-autopilot.yaml'))
     fs.mkdirSync(at('guests/homelab-restore-1-2'))
     for (let time = 0; time < 2; time++) await succeed('init', '--yes', '--host', 'plugin:xen')

@@ -27,7 +27,7 @@ describe('the backend that autopilot init writes', () => {
     return {stderr, backend: /backend: (\w+)/.exec(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))?.[1]}
   }
 
-  it('is restic if that is installed, and the user learns where the password is', async () => {
+  it('init chooses restic if it is installed, and prints where the password is stored', async () => {
     program('restic')
     const {backend, stderr} = await init()
     expect(backend).to.equal('restic')
@@ -35,7 +35,7 @@ describe('the backend that autopilot init writes', () => {
     expect(stderr).to.contain('enough for about')
   })
 
-  it('has the password of its copies and the signing key in a recovery kit that is printed before the first service is added', async () => {
+  it('a recovery kit printed before the first service is added contains the copy password and the signing key', async () => {
     program('restic')
     await init('--copy-to', 'rest:http://127.0.0.1:9/')
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes', '--json'], {configDir: folder.path})
@@ -45,14 +45,14 @@ describe('the backend that autopilot init writes', () => {
     expect(JSON.stringify(files)).not.to.contain('RESTIC_PACK_SIZE')
   })
 
-  it('is files without restic, which --yes does not install', async () => {
+  it('init chooses the files backend without restic, which --yes does not install', async () => {
     const {backend, stderr} = await init()
     expect(backend).to.equal('files')
     expect(stderr).to.contain('each backup of files is a full archive').and.not.to.contain('password')
     expect(fs.existsSync(at('bin/restic'))).to.equal(false)
   })
 
-  it('is restic after --install-restic, and files if the installation fails', async () => {
+  it('init chooses restic after --install-restic, and the files backend if the installation fails', async () => {
     expect((await init('--install-restic')).backend).to.equal('restic')
     fs.rmSync(at('bin/restic'))
     program('apt-get', 'echo no network >&2; exit 100')
@@ -61,13 +61,13 @@ describe('the backend that autopilot init writes', () => {
     expect(stderr).to.match(/cannot install restic: .*no network/)
   })
 
-  it('is the one from --backend', async () => {
+  it('init uses the backend from --backend', async () => {
     expect((await init('--backend', 'restic')).stderr).to.contain('backups of files will fail')
     program('restic')
     expect((await init('--backend', 'files', '--replace')).backend).to.equal('files')
   })
 
-  it('is files if the folder already has archives, so that they stay restorable', async () => {
+  it('init chooses the files backend if the folder already has archives, so that they stay restorable', async () => {
     program('restic')
     fs.mkdirSync(at('backups/photos'), {recursive: true})
     fs.writeFileSync(at('backups/photos/2026-01-31T03-30-00Z-run.json'), '{}')

@@ -86,7 +86,7 @@ describe('autopilot init with a config file for another cluster', () => {
   })
 })
 
-describe('the question of autopilot init about the storage', () => {
+describe('the storage prompt of autopilot init', () => {
   const GIB = 1024 ** 3
   const guest = (vmid: number, name: string, node: string): Guest => {
     return {vmid, name, node, type: 'qemu', status: 'running', template: false, tags: ['dev']}

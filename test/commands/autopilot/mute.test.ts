@@ -15,7 +15,7 @@ describe('autopilot mute', () => {
   const run = async (...words: readonly string[]) =>
     (await runCommand(['autopilot', ...words, '--json'], {configDir: home.path})).json()
 
-  it('takes what is in the file, also after it was checked, and nothing else', async () => {
+  it('mute accepts only names from the config file, before and after a health check', async () => {
     expect(await run('mute', 'db', '--for', '2h')).to.have.length(1)
     expect((await run('check'))[0].name).to.equal('db')
     expect(await run('mute', 'db', '--off')).to.deep.equal([])

@@ -9,7 +9,7 @@ describe('autopilot upgrade-nodes', () => {
   })
   afterEach(() => lab.stop())
 
-  it('upgrades one node after the other, and stops where one does not come back', async () => {
+  it('upgrades the nodes one at a time, and stops at a node that does not come back', async () => {
     const before = lab.guests()
     lab.broken.add('pve3')
     const stopped = await lab.run('upgrade-nodes', 'pve2', 'pve3', '--without-backups')
@@ -28,7 +28,7 @@ describe('autopilot upgrade-nodes', () => {
     expect(lab.guests()).to.deep.equal(before)
   })
 
-  it('lets HA move its guests, whatever node a group prefers', async () => {
+  it('lets HA migrate its guests, whichever node a group prefers', async () => {
     const {store} = lab.cluster.simulator.world
     store.of('haGroups').put('home', {type: 'group', nodes: 'pve2'})
     store.of('haResources').put('vm:101', {type: 'vm', group: 'home', state: 'started'})
@@ -48,7 +48,7 @@ dpkg: error processing package pve-manager (--configure):
  installed pve-manager package post-installation script subprocess returned error exit status 1
 `
 
-  it('says why a package failed, and installs its repaired version when it is resumed', async () => {
+  it('reports why a package failed, and installs its fixed version on resume', async () => {
     const before = lab.guests()
     lab.put('pve2', 'broken', BROKEN)
     const {exitCode, result} = await lab.run('upgrade-nodes', 'pve2', 'pve3', '--without-backups')
@@ -73,7 +73,7 @@ dpkg: error processing package pve-manager (--configure):
     ])
   })
 
-  it('reports what it has installed, not what somebody else has installed meanwhile', async () => {
+  it('reports only the packages that the upgrade itself has installed', async () => {
     lab.put('pve2', 'broken', BROKEN)
     const {result} = await lab.run('upgrade-nodes', 'pve2', '--without-backups')
     lab.put('pve2', 'installed', 'x\n')
@@ -82,7 +82,7 @@ dpkg: error processing package pve-manager (--configure):
     expect([resumed.exitCode, resumed.result.results[0].updates]).to.deep.equal([0, []])
   })
 
-  it('tries SSH and apt before anything is changed, and knows the remedy for a missing subscription', async () => {
+  it('tests SSH and apt before any change, and suggests the fix for a missing subscription', async () => {
     const source = 'https://enterprise.proxmox.com/debian/pve'
     lab.put(
       'pve2',
@@ -106,7 +106,7 @@ dpkg: error processing package pve-manager (--configure):
     expect([...new Set(lab.cluster.requests.map(({method}) => method))]).to.deep.equal(['GET'])
   })
 
-  it('says how to put a node into maintenance if HA cannot be told to', async () => {
+  it('explains how to put a node into maintenance mode if the HA request fails', async () => {
     const {store} = lab.cluster.simulator.world
     store.of('haGroups').put('home', {type: 'group', nodes: 'pve2'})
     store.of('haResources').put('vm:101', {type: 'vm', group: 'home', state: 'started'})
@@ -117,7 +117,7 @@ dpkg: error processing package pve-manager (--configure):
     ])
   })
 
-  it('shows what would be installed, and who would move where', async () => {
+  it('a dry run lists the packages to install and the guests to migrate', async () => {
     const {stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups', '--dry-run', '-o', 'table')
     expect(stdout).to.equal(`pve2: 1 update: pve-manager 8.4.1
   Guests to migrate off the node and back:
@@ -126,7 +126,7 @@ dpkg: error processing package pve-manager (--configure):
     expect(lab.counts()['pve2']).to.deep.equal([0, 0])
   })
 
-  it('prints each step where there is no terminal, and lists them later', async () => {
+  it('prints each upgrade step without a terminal, and lists the steps afterwards', async () => {
     const {stderr, stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups')
     expect(stderr.split('\n')).to.include.members([
       'pve2: install updates',
@@ -138,7 +138,7 @@ dpkg: error processing package pve-manager (--configure):
     expect(table.slice(2).map((line) => line.split('  ').at(-1))).to.include('install updates')
   })
 
-  it('changes nothing without backups', async () => {
+  it('upgrade-nodes changes nothing without backups', async () => {
     const {exitCode, result} = await lab.run('upgrade-nodes')
     expect([exitCode, result.error.message]).to.deep.equal([8, 'guests on pve2 have no recent backup: git'])
     expect([...new Set(lab.cluster.requests.map(({method}) => method))]).to.deep.equal(['GET'])

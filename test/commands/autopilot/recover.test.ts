@@ -175,7 +175,7 @@ describe('autopilot recover', () => {
     expect(stdout).to.match(/dns: uses \S+ instead of retired/)
   })
 
-  it('keeps the bundle with the lost guests when a backup runs after a partial recovery', async () => {
+  it('keeps the recovery bundle that lists the lost guests when a backup runs after a partial recovery', async () => {
     await backUp([{name: 'dns', type: 'lxc'}])
     await run('old', 'lxc stop dns --yes')
     await run('old', 'lxc delete dns --yes')
@@ -198,7 +198,7 @@ describe('autopilot recover', () => {
     await recover()
   })
 
-  it('replaces the files in a restored guest in a prompt retry, but not weeks later', async () => {
+  it('replaces the files in a restored guest in an immediate retry, but not weeks later', async () => {
     await loseGuestWithFiles()
     expect(statuses(await recover('', 9))).to.deep.equal({dns: 'healthy', zones: 'failed'})
     const today = options

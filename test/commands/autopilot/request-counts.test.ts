@@ -54,7 +54,7 @@ describe('API requests of the autopilot', () => {
     return rows.filter(({backup}) => backup === 'ok').map(({name}) => name)
   }
 
-  it('do not grow with the number of guests for status, backup list and a dry run', async () => {
+  it('the number of requests for status, backup list and a dry run does not grow with the number of guests', async () => {
     expect((await autopilot('status')).paths).to.have.length.at.most(MAX_REQUESTS)
     expect((await autopilot('backup', 'run')).exitCode).to.equal(0)
 
@@ -69,13 +69,13 @@ describe('API requests of the autopilot', () => {
     expect(nextRun.paths.filter((sent) => FULL_LISTING.test(sent))).to.have.length(1)
   })
 
-  it('list each guest alone if the listing of the whole storage fails', async () => {
+  it('backups are listed per guest if the listing of the whole storage fails', async () => {
     await autopilot('backup', 'run', 'lab-1000', 'lab-1020')
     failing = FULL_LISTING
     expect(await servicesWithBackup()).to.have.members(['lab-1000', 'lab-1020'])
   })
 
-  it('are not repeated for each guest while the storage fails, and the next status asks again', async () => {
+  it('a failing storage is not queried again for each guest, but is queried by the next status', async () => {
     await autopilot('backup', 'run', 'lab-1000', 'lab-1020')
     failing = /\/storage\/nas\/content/
     const {exitCode, paths} = await autopilot('status')
@@ -86,7 +86,7 @@ describe('API requests of the autopilot', () => {
     expect(await servicesWithBackup()).to.have.members(['lab-1000', 'lab-1020'])
   })
 
-  it('still let status tell a renamed guest from a replaced one', async () => {
+  it('status distinguishes a renamed guest from a replaced one with shared requests', async () => {
     await autopilot('status')
     await autopilot('backup', 'run', 'lab-1010', 'lab-1020')
     const guests = cluster.simulator.world.store.of('guests')

@@ -14,7 +14,7 @@ describe('autopilot update', () => {
 
   const stateOf = (vmid: number) => [lab.guests.version(vmid), lab.guests.works(vmid)]
 
-  it('keeps what works, and deletes the snapshot a day later', async () => {
+  it('keeps a successful update, and deletes its snapshot a day later', async () => {
     const vmid = lab.configure(GOOD)
     const listed = await lab.run('update', '--check')
     expect(listed.result).to.deep.equal([{service: 'db', name: 'shop', installed: '1.0', available: '2.0'}])
@@ -30,7 +30,7 @@ describe('autopilot update', () => {
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
   })
 
-  it('gives no all-clear with --check for a service that it could not check', async () => {
+  it('update --check does not report a service as up to date if it could not check it', async () => {
     const service = (name: string, check?: string) => {
       return {name, type: 'generic', backup: false, update: {strategy: 'script', command: 'true', check}}
     }
@@ -61,7 +61,7 @@ describe('autopilot update', () => {
   })
 
   for (const [what, {exit = 11, more, postinst, version = '1.0', works = true}] of Object.entries(BAD_UPDATES)) {
-    it(`ends well when ${what}`, async () => {
+    it(`update succeeds when ${what}`, async () => {
       const vmid = lab.configure(postinst, more)
       const {exitCode, result} = await lab.run('update')
       expect(exitCode, JSON.stringify(result)).to.equal(exit)
@@ -70,7 +70,7 @@ describe('autopilot update', () => {
     })
   }
 
-  it('updates containers on their node, and undoes that on demand', async () => {
+  it('updates containers through their node, and rolls back on request', async () => {
     const vmid = lab.configure(GOOD, {}, {name: 'dns', type: 'lxc'})
     expect(await lab.text('update', 'dns')).to.equal(
       'dns: 1 update: shop 2.0\n  to undo the update: homelab autopilot rollback dns\n',
@@ -81,7 +81,7 @@ describe('autopilot update', () => {
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
   })
 
-  it('asks nothing and changes nothing in dry runs', async () => {
+  it('a dry run of update neither prompts nor changes anything', async () => {
     const vmid = lab.configure(GOOD)
     expect(await lab.text('update', '--dry-run')).to.contain('would install the updates of db')
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
@@ -104,7 +104,7 @@ describe('autopilot update', () => {
     }
   })
 
-  it('takes a snapshot before a plugin updates a guest from outside, and returns to it', async () => {
+  it('takes a snapshot before a plugin updates a guest from outside, and rolls back to it', async () => {
     const vmid = lab.configure('', {strategy: 'plugin', plugin: 'shop'})
     const script = `#!/bin/sh
 cd '${lab.guests.folder}/${vmid}' && read -r request
@@ -119,7 +119,7 @@ esac
     expect(result.results[0].error.message).to.contain('db did not work after its update')
   })
 
-  it('leaves alone what does not work, and what it cannot take a snapshot of', async () => {
+  it('update skips unhealthy services and guests that cannot be snapshotted', async () => {
     const vmid = lab.configure(GOOD)
     await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmsnapshot'})
     const refused = await lab.run('update')
@@ -129,7 +129,7 @@ esac
     expect([down.exitCode, lab.guests.version(vmid), lab.snapshotsOf(vmid)]).to.deep.equal([8, '1.0', []])
   })
 
-  it('says what to do when the rollback fails', async () => {
+  it('a failed rollback prints the next step', async () => {
     lab.configure(BREAKS)
     await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrollback'})
     const {exitCode, result} = await lab.run('update')
@@ -137,7 +137,7 @@ esac
     expect(result.results[0].error.hint).to.contain('autopilot backup restore db --in-place')
   })
 
-  it('continues an update that was interrupted at any point', async () => {
+  it('resumes an update that was interrupted at any point', async () => {
     for (const seed of [5]) await interruptedUpdate(lab, seed)
   })
 })

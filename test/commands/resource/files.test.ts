@@ -109,7 +109,7 @@ describe('resource files', () => {
       expect((await folder.run(['plan', '-f', 'cluster'])).exitCode).to.equal(1)
     })
 
-    it('runs the command of a secret only when it sends the secret', async () => {
+    it('apply runs a secret command only when it sends the secret', async () => {
       const trace = path.join(folder.configDir, 'ran')
       folder.write(
         'a.yaml',
@@ -145,7 +145,7 @@ describe('resource files', () => {
         .and.contain('1 of 2 changes are complete')
     })
 
-    it('does not say ok if the server ignored a change', async () => {
+    it('apply does not report success if the server ignored a change', async () => {
       folder.write('a.yaml', 'kind: user\nname: auditor@pve\ncomment: new\n')
       cluster.meddle = ({method}) =>
         method === 'PUT' ? {answer: {status: 200, reason: 'OK', body: '{"data":null}'}} : undefined

@@ -26,7 +26,7 @@ const EXPORTED = {
   options: {ostype: 'debian'},
 }
 
-describe('the life of guests in resource files', () => {
+describe('the lifecycle of guests in resource files', () => {
   let cluster: TestCluster
   let folder: ResourceFolder
   let pve: ReturnType<typeof pveFor>
@@ -225,7 +225,7 @@ describe('the life of guests in resource files', () => {
   })
 
   describe('creation without a source', () => {
-    it('is refused without --empty-disks, with the command that restores the backup', async () => {
+    it('creation without a source is refused without --empty-disks, and suggests the restore command', async () => {
       await run('backup', 'run', 'scratch', '--storage', 'nas')
       await folder.export('vm', 'scratch')
       await run('vm', 'delete', 'scratch', '--yes')
@@ -364,7 +364,7 @@ describe('the life of guests in resource files', () => {
   })
 
   describe('the power state', () => {
-    it('changes only if the file names it', async () => {
+    it('the power state changes only if the file sets it', async () => {
       describeAs(
         {kind: 'vm', name: 'scratch', cores: 2},
         {kind: 'vm', name: 'db', state: 'stopped'},
@@ -377,7 +377,7 @@ describe('the life of guests in resource files', () => {
       ])
     })
 
-    it('is changed through the HA manager for a guest that it manages', async () => {
+    it('the power state of an HA guest changes through the HA manager', async () => {
       await run('api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:101', '-d', 'state=started')
       await cluster.simulator.advance(60)
       describeAs({kind: 'vm', name: 'git', state: 'stopped'})

@@ -18,7 +18,7 @@ const AS_ROOT = {
 describe('exported guests', () => {
   for (const pveVersion of ['8.4', '9.2'] as const) {
     for (const fixture of ['demo', ODD]) {
-      it(`need no write request on ${pveVersion} with ${path.basename(fixture)}, and at most two reads each`, async () => {
+      it(`exported guests need no write request on ${pveVersion} with ${path.basename(fixture)}, and at most two reads each`, async () => {
         const cluster = await startCluster({fixture, pveVersion})
         const folder = new ResourceFolder(cluster)
         try {

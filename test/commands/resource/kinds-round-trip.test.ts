@@ -40,7 +40,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       folder.remove()
     })
 
-    it('contains no secrets and no built-in roles', () => {
+    it('an export contains no secrets and no built-in roles', () => {
       const text = files()
         .map((name) => folder.read(name))
         .join('')
@@ -49,13 +49,13 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(fs.readdirSync(path.join(folder.path, 'roles'))).to.have.members(['Nothing.yaml', 'Operator.yaml'])
     })
 
-    it('equals the cluster for a read-only token, and applying it sends no write request', async () => {
+    it('an export with a read-only token equals the cluster, and applying it sends no write request', async () => {
       const {exitCode, stdout} = await folder.run(['diff', '-f', 'cluster'], AUDITOR)
       expect(exitCode, stdout).to.equal(0)
       expect(await writesDuring(source, () => folder.apply())).to.deep.equal([])
     })
 
-    it('gives another cluster the same raw API answers', async () => {
+    it('applying an export to another cluster gives the same raw API responses', async () => {
       await buildReplicableGuest(target)
       addSecretReferences(folder)
       folder.cluster = target
@@ -70,7 +70,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         expect(fs.readFileSync(path.join(file.parentPath, file.name), 'utf8')).not.to.include(LAB_SECRET)
     })
 
-    it('is reverted by undo, except that built-in notification entries stay marked as modified', async () => {
+    it('undo reverts an applied export, except that built-in notification entries stay marked as modified', async () => {
       const fresh = await startCluster({pveVersion})
       await buildReplicableGuest(fresh)
       const before = await rawResources(fresh).finally(() => fresh.stop())

@@ -38,14 +38,14 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         await folder.export('vm', '105')
       }
 
-      it('has no differences, and applying it sends no write request', async () => {
+      it('an export has no differences, and applying it sends no write request', async () => {
         const {exitCode, stdout} = await folder.diff('--all')
         expect(exitCode, stdout).to.equal(0)
         expect(stdout).not.to.contain('not in the file')
         expect(await writesDuring(source, () => folder.apply())).to.eql([])
       })
 
-      it('gives an empty cluster the same raw API answers', async () => {
+      it('applying an export to an empty cluster gives the same raw API responses', async () => {
         addSecretReferences(folder)
         // The API does not accept this VM's ISO image as a disk.
         if (fixture === ODD_GUESTS) await attachAsCdRom()

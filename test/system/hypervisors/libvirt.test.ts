@@ -89,7 +89,7 @@ describeAsRoot('libvirt', () => {
       return disk
     }
 
-    it('gets its disks back after a backup that was killed, whether it runs or not', async () => {
+    it('a libvirt VM gets its disks back after a killed backup, whether it is running or stopped', async () => {
       const disk = defineWithBaseImage()
       host.virsh('start', name, '--paused')
       for (const state of ['paused', 'shut off']) {
@@ -103,7 +103,7 @@ describeAsRoot('libvirt', () => {
       }
     })
 
-    it('returns to an internal snapshot if it has only qcow2 disks, and leaves other snapshots alone', async () => {
+    it('a libvirt VM with only qcow2 disks rolls back to an internal snapshot, and keeps its other snapshots', async () => {
       defineWithBaseImage()
       host.write(name, 'before')
       const point = (await done(snapshots().createRollbackPoint(RUNS[0])))!
@@ -117,7 +117,7 @@ describeAsRoot('libvirt', () => {
       expect(host.virsh('snapshot-list', name, '--name')).to.equal('own')
     })
 
-    it('is restored from a backup of an older version as a sparse clone that needs nothing of the original', async () => {
+    it('a libvirt backup from an older version is restored as a sparse, independent clone', async () => {
       const disk = defineWithBaseImage(`<graphics type="vnc" listen="0.0.0.0"/>
         <interface type="bridge"><mac address="52:54:00:00:00:01"/><source bridge="br0"/></interface>
         <filesystem><source dir="/srv"/><target dir="media"/></filesystem>`)
@@ -150,7 +150,7 @@ describeAsRoot('libvirt', () => {
       expect([base.size, base.blocks < 1024]).to.deep.equal([2 ** 23, true])
     })
 
-    it('leaves nothing behind if its backup refers to a file of the host', async () => {
+    it('a libvirt restore leaves nothing behind if the backup refers to a file on the host', async () => {
       const disk = defineWithBaseImage()
       const definition = `/etc/libvirt/qemu/${name}.homelab`
       fs.writeFileSync(definition, host.virsh('dumpxml', name))
@@ -161,7 +161,7 @@ describeAsRoot('libvirt', () => {
       expect(fs.readdirSync(folder)).to.have.members(['a, b.qcow2', 'base.img'])
     })
 
-    it('fails its restore test if it cannot boot, and does not pass it if it hangs', async () => {
+    it('a libvirt VM fails its restore test if it cannot boot, and does not pass if it hangs', async () => {
       const disk = path.join(folder, 'disk.img')
       host.define(name, {disk})
       const test = async (boot: 'blank' | 'hang'): Promise<Failure> => {
@@ -180,7 +180,7 @@ describeAsRoot('libvirt', () => {
       expect([host.domains(), fs.readdirSync(folder)]).to.deep.equal([[name], ['disk.img']])
     })
 
-    it('has a test guest that is checked before its start, and found after a crash', async () => {
+    it('a libvirt test guest is checked before it starts, and found again after a crash', async () => {
       defineWithBaseImage('<interface type="user"/>')
       await succeeded(lab.backUp())
       const autopilot = lab.open()
@@ -199,7 +199,7 @@ describeAsRoot('libvirt', () => {
       expect(fs.readdirSync(folder)).to.have.members(['a, b.qcow2', 'base.img'])
     })
 
-    it('keeps two rollback points across backups and restores, and merges them without a finding', async () => {
+    it('a libvirt VM keeps two rollback points across backups and restores, and merges them without a finding', async () => {
       const disk = path.join(folder, 'disk.img')
       host.createDisk(disk, 'login')
       host.define(name, {disk})
@@ -234,7 +234,7 @@ describeAsRoot('libvirt', () => {
       expect([host.diskOf(name), host.read(name)]).to.deep.equal([disk, 'third'])
     })
 
-    it("keeps its UEFI variables and TPM state in rollbacks, clones and restores, in Unraid's folders", async () => {
+    it("a libvirt VM keeps its UEFI variables and TPM state in rollbacks, clones and restores, in Unraid's folders", async () => {
       lab.service = {...lab.service, host: {destination: 'root@unraid'}}
       const tpmStates = '/etc/libvirt/qemu/swtpm/tpm-states'
       const disk = `/mnt/user/domains/${name}/vdisk1.img`
@@ -287,7 +287,7 @@ describeAsRoot('libvirt', () => {
       expect([host.diskOf(name), host.read(name), ...isSaved(nvram, tpm)]).to.deep.equal([disk, 'saved', true, true])
     })
 
-    it('keeps its UEFI variables if libvirt chooses their file', async () => {
+    it('a libvirt VM keeps its UEFI variables if libvirt chooses their file', async () => {
       const disk = path.join(folder, 'disk.img')
       host.createDisk(disk, 'blank')
       host.define(name, {disk, firmware: 'efi'})
@@ -302,7 +302,7 @@ describeAsRoot('libvirt', () => {
       expect([path.dirname(copy), contentsOf(copy).slice(0, 5)]).to.deep.equal([`${folder}/${name}-restored`, 'saved'])
     })
 
-    it('is not restored over the disks of another VM', async () => {
+    it('a libvirt VM is not restored over the disks of another VM', async () => {
       const disk = defineWithBaseImage()
       lab.service = {...lab.service, restorePaths: [folder]}
       await backUpWithoutFindings()
@@ -315,7 +315,7 @@ describeAsRoot('libvirt', () => {
       expect(host.read(`${name}-other`)).to.equal('newer')
     })
 
-    it('is left alone by a recovery unless it is gone, but may share a base image with a recovered VM', async () => {
+    it('a recovery skips an existing libvirt VM, which may share a base image with a recovered VM', async () => {
       const disk = defineWithBaseImage()
       const base = path.join(folder, 'base.img')
       lab.service = {...lab.service, restorePaths: [folder]}
@@ -333,7 +333,7 @@ describeAsRoot('libvirt', () => {
       expect(await conflict([base])).to.equal(undefined)
     })
 
-    it('is restored outside of the default folders after its deletion only if backup_paths allows that', async () => {
+    it('a deleted libvirt VM is restored outside the default folders only if backup_paths allows it', async () => {
       const disk = defineWithBaseImage()
       host.write(name, 'saved')
       const backup = await backUpWithoutFindings()

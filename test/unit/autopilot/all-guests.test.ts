@@ -56,7 +56,7 @@ describe('the guests of the cluster as services', () => {
     autopilot.catalog.save(target, {receipt, observations: [{kind: 'read', at, sizeBytes: 1}]})
   }
 
-  it('stay if they are only invisible, or their node is off, and go if they were deleted', async () => {
+  it('a guest stays a service while it is invisible or its node is offline, and is removed when it is deleted', async () => {
     guests = [guest(100, 'web'), guest(101, 'db')]
     expect(await refresh()).to.deep.equal(['web', 'db'])
     backUp('web')
@@ -99,7 +99,7 @@ describe('the guests of the cluster as services', () => {
     expect(await refresh()).to.deep.equal(['test-a', 'locked', 'test-b', 'test-c', 'db'])
   })
 
-  it('are others if they have the VMID of a deleted one, unless it was only renamed', async () => {
+  it('a guest with the VMID of a deleted guest is a new service, unless it was only renamed', async () => {
     const uuid = (last: number) => ({smbios1: `uuid=0000-${last},serial=1`})
     config = {100: uuid(1)}
     guests = [guest(100, 'web')]
@@ -118,7 +118,7 @@ describe('the guests of the cluster as services', () => {
     expect(await refresh()).to.deep.equal(['web'])
   })
 
-  it('are others if nothing tells whether they were renamed', async () => {
+  it('a guest is a new service if there is no evidence of a rename', async () => {
     guests = [guest(100, 'web', {type: 'lxc'})]
     await refresh()
     backUp('web')
@@ -126,7 +126,7 @@ describe('the guests of the cluster as services', () => {
     expect(await refresh()).to.deep.equal(['web gone', 'shop'])
   })
 
-  it('are no problem once they are deleted, whatever was wrong before', () => {
+  it('a deleted guest has no open problems', () => {
     const {catalog, state, timing} = autopilot
     state.addRun('r', 'backup', ['web'])
     state.endStep('r', 'web', 'failed', {message: 'VM 100 not found'})
@@ -148,7 +148,7 @@ describe('the guests of the cluster as services', () => {
     expect(row).to.deep.include({state: 'ok', backup: 'gone'}).and.not.to.have.any.keys('problem', 'health')
   })
 
-  it('have names that are valid and unique', async () => {
+  it('guests get valid and unique service names', async () => {
     guests = [guest(100, 'web'), guest(101, 'web'), guest(102, '../etc; rm'), guest(103, '$')]
     expect(await refresh()).to.deep.equal(['web', 'web-101', 'etc-rm', 'qemu'])
   })

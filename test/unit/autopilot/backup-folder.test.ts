@@ -10,7 +10,7 @@ UUID=5f60	/mnt/backup\040disk	ext4	defaults,nofail	0	2
 /dev/sdc1 /mnt/usb ext4 noauto 0 0`
 const MOUNTS = '/dev/sda1 / ext4 rw 0 0\n/dev/sdc1 /mnt/usb ext4 rw 0 0\n'
 
-describe('a disk of /etc/fstab', () => {
+describe('disks in /etc/fstab', () => {
   for (const [folder, expected] of [
     ['/mnt/backup disk/homelab', '/mnt/backup disk'],
     ['/mnt/backup disk', '/mnt/backup disk'],
@@ -23,12 +23,12 @@ describe('a disk of /etc/fstab', () => {
     })
   }
 
-  it('is not missing where there is no table', () => {
+  it('no disk is missing if there is no fstab', () => {
     expect(unmounted('/srv/backups', '', '')).to.equal(undefined)
   })
 })
 
-it('disks and shares are told from the file systems of the kernel', () => {
+it('disks and shares are distinguished from virtual file systems', () => {
   const joined = 'joined /srv/films fuse.mergerfs rw 0 0\nlxcfs /var/lib/lxcfs fuse.lxcfs rw 0 0\n'
   const kernel = 'proc /proc proc rw 0 0\ntmpfs /run tmpfs rw 0 0\noverlay /var/lib/docker/a overlay rw 0 0\n'
   const shares = String.raw`nas:/films /srv/my\040films nfs4 rw 0 0`

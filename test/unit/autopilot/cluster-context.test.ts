@@ -8,7 +8,7 @@ contexts:
   work: {endpoints: ["https://work.lan:8006"]}
 `
 
-describe('the cluster of an autopilot file', () => {
+describe('the cluster of an autopilot config file', () => {
   let folder: ConfigFolder
   beforeEach(() => (folder = new ConfigFolder()))
   afterEach(() => folder.remove())
@@ -21,7 +21,7 @@ describe('the cluster of an autopilot file', () => {
     )
   }
 
-  it('is the one that it names, also if variables are set for another task', async () => {
+  it("the config file's cluster takes precedence over environment variables", async () => {
     folder.write('config.yaml', CONTEXTS)
     const other = {HOMELAB_CONTEXT: 'work', HOMELAB_ENDPOINTS: 'https://work.lan:8006'}
     expect(await endpoint(other, 'lab')).to.equal('https://lab.lan:8006')

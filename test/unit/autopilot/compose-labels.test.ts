@@ -59,7 +59,7 @@ describe('the labels of Compose containers', () => {
     }
   })
 
-  it('tells commas in file names from those between files', async () => {
+  it('distinguishes commas in file names from commas between files', async () => {
     create('a,b/compose.yaml', 'c,d.yaml')
     for (const list of [`${at('a,b/compose.yaml')},${at('c,d.yaml')}`, 'a,b/compose.yaml,c,d.yaml']) {
       const found = await read({working_dir: at('a,b'), config_files: list})

@@ -34,7 +34,7 @@ describe('containers of a Compose project', () => {
   })
   const ended = {status: 'exited', exitCode: 0}
 
-  it('work if they run, except for jobs that are done', () => {
+  it('a project is healthy if its containers run, except for finished jobs', () => {
     const services = [service('web'), service('job', {isJob: true}), service('tool', {isOptional: true})]
     expect(containerProblems(services, [container('web', {health: 'healthy'}), container('job', ended)])).to.be.empty
     expect(containerProblems(services, [container('job', ended)])).to.deep.equal([
@@ -43,7 +43,7 @@ describe('containers of a Compose project', () => {
     expect(containerProblems(services, [])[0]!.text).to.contain('project is down')
   })
 
-  it('are not down because a one-shot container has finished, unless nothing else runs', () => {
+  it('a finished one-shot container does not make a project down, unless nothing else runs', () => {
     const setup = container('setup', {...ended, isFinishedJob: true})
     expect(containerProblems([service('web'), service('setup')], [container('web'), setup])).to.be.empty
     expect(containerProblems([service('setup')], [setup])).to.deep.equal([
@@ -51,7 +51,7 @@ describe('containers of a Compose project', () => {
     ])
   })
 
-  it('have a problem that may go away while Docker starts them', () => {
+  it('containers that Docker is still starting have a transient problem', () => {
     const states = [
       {status: 'running', health: 'starting'},
       {status: 'restarting', exitCode: 1},
@@ -68,7 +68,7 @@ describe('containers of a Compose project', () => {
     ])
   })
 
-  it('have marks for their images that Docker accepts, and that never mean two of them', () => {
+  it('the tags for kept images are valid and unique', () => {
     const run = '20260131-033000-aaaa'
     expect(keptImageMark('photos', 'machine-learning', run)).to.equal(`homelab-kept/photos/machine-learning:${run}`)
     const marks = ['App', 'app', 'a..b', 'a.b', 'a-', '_a', 'a___b'].map((name) => keptImageMark('x', name, run))
@@ -79,7 +79,7 @@ describe('containers of a Compose project', () => {
     for (const mark of marks) expect(mark).to.match(new RegExp(`^${component}(?:/${component})*(?::[\\w.-]+)?$`))
   })
 
-  it('share folders with their host that have no data of their own', () => {
+  it('system folders shared with the host do not count as project data', () => {
     const paths = [
       '/',
       '/var/run/docker.sock',

@@ -93,7 +93,7 @@ describe('a Compose project', () => {
     ])
   })
 
-  it('consists of its folder, volumes and mounts, wherever links lead', async () => {
+  it('a project consists of its folder, volumes and mounts, with symbolic links resolved', async () => {
     const programs = stubs({docker: docker()})
     expect((await paths(programs))._unsafeUnwrap()).to.deep.equal([at('project'), at('media'), at('volume')])
     expect((await paths(programs, [at('link'), '*.tmp']))._unsafeUnwrap()).to.deep.equal([at('project'), at('volume')])
@@ -101,19 +101,19 @@ describe('a Compose project', () => {
     expect((await paths(programs))._unsafeUnwrapErr().message).to.equal(`${at('link')} not found`)
   })
 
-  it('has the anonymous volumes of its containers, where an image may keep its data', async () => {
+  it('a project includes the anonymous volumes of its containers', async () => {
     const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}]
     expect((await paths(stubs({docker: docker({}, mounts)})))._unsafeUnwrap()).to.include(at('anonymous'))
   })
 
-  it('has the files with its secrets, wherever they are', async () => {
+  it('a project includes its secret files, wherever they are', async () => {
     fs.writeFileSync(at('password'), 'secret')
     const secrets = `secrets: {db: {name: a, file: '${at('password')}'}, own: {file: '${at('project/gone')}'}, x: {external: true}}`
     fs.appendFileSync(at('config'), secrets)
     expect((await paths(stubs({docker: docker()})))._unsafeUnwrap()).to.include(at('password'))
   })
 
-  it('has all files that it is made of, wherever they are, and folders that only its containers name', async () => {
+  it('a project includes all its Compose files, and folders that only its containers mention', async () => {
     const texts = {
       'git/compose.yml': 'include: [../more/a.yml]\nservices: {web: {env_file: [{path: ../web.env, required: false}]}}',
       'more/a.yml': 'services: {db: {extends: {file: base.yaml}, env_file: ../db.env}, x: {env_file: "${HOME}/x"}}',
@@ -140,14 +140,14 @@ describe('a Compose project', () => {
     expect(withoutMount._unsafeUnwrapErr().message).to.equal(`${at('old')} not found`)
   })
 
-  it('has volumes that Docker mounts only while they are used', async () => {
+  it('a project includes volumes that Docker mounts only while they are in use', async () => {
     const bind = docker({Options: {type: 'none', o: 'bind', device: at('device')}})
     expect((await paths(stubs({docker: bind})))._unsafeUnwrap()).to.include(at('device'))
     const nfs = docker({Options: {type: 'nfs', o: 'addr=nas', device: ':/photos'}})
     expect((await paths(stubs({docker: nfs})))._unsafeUnwrapErr().message).to.contain('paperless_data is not mounted')
   })
 
-  it('is read with the older program, too, which does not print its name', async () => {
+  it('a project is read with docker-compose 1, which does not print its name', async () => {
     fs.writeFileSync(at('project/.env'), 'A=b\nCOMPOSE_PROJECT_NAME=My App\n')
     fs.writeFileSync(
       at('config'),
@@ -190,7 +190,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     expect(await warnings()).to.deep.equal([])
   })
 
-  it('needs Docker and Compose', async () => {
+  it('a Compose backup fails without Docker and Compose', async () => {
     const without = new Programs({PATH: at('bin')})
     stubs({sh: 'exec /bin/sh "$@"'})
     expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Docker is not installed on this machine')
@@ -204,7 +204,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
   const project = (hooks: Partial<ServiceSettings>): ServiceSettings =>
     fileService([], {name: 'paperless', type: 'docker', compose: at('project'), ...hooks})
 
-  it('is offered file by file, between hooks that run in its folder', async () => {
+  it('a project is captured as a file tree, with hooks that run in its folder', async () => {
     const service = project({pre: `pwd > ${at('log')}`, post: 'echo cannot start >&2; false'})
     const capturer = capturerOf(service, {programs: stubs({docker: docker()})})
     const captured = await capturer.capture({run: RUN, earlier: []}, ({tree}) =>
@@ -215,7 +215,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     expect(cleanupFailure?.message).to.equal('post: sh failed with exit code 1: cannot start')
   })
 
-  it('is started again by its post hook if the backup is interrupted', async () => {
+  it('the post hook restarts a project if the backup is interrupted', async () => {
     const interrupted = new AbortController()
     const read = new EventEmitter()
     const programs = new Programs(process.env, interrupted.signal)

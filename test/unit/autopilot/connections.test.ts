@@ -2,11 +2,11 @@ import {expect} from 'chai'
 import {insideCheck} from '../../../src/autopilot/checks/probe.js'
 import {connections, isPassthrough} from '../../../src/autopilot/hypervisors/proxmox/isolation.js'
 
-describe('what connects a restored guest to others', () => {
+describe('connections from a restored guest to the outside', () => {
   const vm = (config: Record<string, unknown>) => connections('qemu', 105, config)
   const container = (config: Record<string, unknown>) => connections('lxc', 105, config)
 
-  it('is nothing of its own', () => {
+  it("a guest's own disks and settings are not connections", () => {
     const own = {cores: 2, memory: 512, name: 'x', onboot: 0, template: '0', serial0: 'socket'}
     expect(vm({...own, scsi0: 'nas:105/vm-105-disk-0.qcow2,size=1G', net0: 'virtio,bridge=vmbr0,link_down=1'})).to.be
       .empty
@@ -15,7 +15,7 @@ describe('what connects a restored guest to others', () => {
       .empty
   })
 
-  it('is a network, a device or a disk of another guest', () => {
+  it('networks, devices and the disks of other guests are connections', () => {
     expect(vm({net0: 'virtio,bridge=vmbr0', onboot: 1, lock: 'backup', serial1: '/dev/ttyS0'})).to.deep.equal([
       ...['net0 is connected to a network', 'onboot is 1', 'lock is backup', 'serial1 uses /dev/ttyS0 of the node'],
     ])
@@ -29,7 +29,7 @@ describe('what connects a restored guest to others', () => {
     ])
   })
 
-  it('can be removed if it is a device of the node', () => {
+  it('a device of the node can be removed from a restored guest', () => {
     const keys = ['usb0', 'hostpci0', 'dev0', 'hookscript', 'net0', 'scsi0']
     expect(keys.filter((key) => isPassthrough('qemu', key))).to.deep.equal(['usb0', 'hostpci0', 'hookscript'])
     expect(keys.filter((key) => isPassthrough('lxc', key))).to.deep.equal(['dev0', 'hookscript'])
@@ -39,7 +39,7 @@ describe('what connects a restored guest to others', () => {
 describe('health checks inside a guest', () => {
   const http = {type: 'http', timeoutMs: 1500} as const
 
-  it('look at the status, the text and the certificate as from outside', () => {
+  it('checks inside a guest test the status, the text and the certificate like external checks', () => {
     const script = insideCheck({
       ...http,
       url: 'https://a.lan',
@@ -60,7 +60,7 @@ describe('health checks inside a guest', () => {
       .and.not.to.match(/insecure|openssl|grep -qF/)
   })
 
-  it('are those that need no network', () => {
+  it('only checks that need no network run inside a guest', () => {
     const names = [
       {type: 'tcp', host: 'db.lan', port: 80, timeoutMs: 1},
       {type: 'ping', host: 'db.lan', timeoutMs: 1},

@@ -138,7 +138,7 @@ describe('the daemon', () => {
 
   const runs = (): string[] => done.filter((text) => /^\w+ \d\dT/.test(text))
 
-  it('does everything at its time, however long the rest takes', async () => {
+  it('the daemon starts each job on schedule, however long other jobs take', async () => {
     took = 1.5 * HOUR_MS
     void daemon().run(stop.signal)
     await clock.tickAsync(30 * HOUR_MS)
@@ -161,14 +161,14 @@ describe('the daemon', () => {
     }
   })
 
-  it('does not take the work of a daemon with another file for its own', async () => {
+  it('the daemon ignores the runs of a daemon with another config file', async () => {
     void daemon().run(stop.signal)
     void daemon({file: 'attic.yaml'}).run(stop.signal)
     await clock.tickAsync(4 * HOUR_MS)
     expect(runs()).to.deep.equal(['backup 31T03:30', 'backup 31T03:30'])
   })
 
-  it('uses changed settings at once, and completes what has begun', async () => {
+  it('the daemon applies changed settings at once, and finishes running jobs', async () => {
     took = 2 * HOUR_MS
     let next: Autopilot | undefined
     const changed = async () => {
@@ -186,14 +186,14 @@ describe('the daemon', () => {
     expect(ended.slice(1)).to.deep.equal(['backup done', 'update done', 'backup done'])
   })
 
-  it('sleeps although a time is over for good', async () => {
+  it('the daemon sleeps although a schedule has no further occurrence', async () => {
     const read = sinon.spy(state, 'lastTime')
     void daemon({backup: {schedule: '2020-01-01'} as AutopilotSettings['backup']}).run(stop.signal)
     await clock.tickAsync(1000)
     expect(read.callCount).to.be.below(10)
   })
 
-  it('makes up once for what was missed, but does not update at any time', async () => {
+  it('the daemon catches up once on missed jobs, but updates only in their window', async () => {
     void daemon().run(stop.signal)
     await clock.tickAsync(HOUR_MS)
     stop.abort()
@@ -250,7 +250,7 @@ describe('the daemon', () => {
     fs.rmSync(folder, {recursive: true})
   })
 
-  it('continues what was interrupted, and leaves alone rollbacks and what is old, done or of another file', async () => {
+  it('the daemon resumes interrupted runs, but not rollbacks or old, finished or foreign runs', async () => {
     state.addRun('old', 'backup', ['db'])
     await clock.tickAsync(25 * HOUR_MS)
     state.addRun('new', 'backup', ['db'])
@@ -263,13 +263,13 @@ describe('the daemon', () => {
     expect(done).to.deep.equal(['backup 01T01:00', 'backup new: 0 ok in 0s'])
   })
 
-  it('only looks for updates unless it may apply them', async () => {
+  it('the daemon only checks for updates unless it may apply them', async () => {
     void daemon({updates: {mode: 'report', schedule: '04:30', windowMs: HOUR_MS, keepMs: 0}}).run(stop.signal)
     await clock.tickAsync(5 * HOUR_MS)
     expect(runs()).to.deep.equal(['backup 31T03:30', 'check 31T04:30'])
   })
 
-  it('deletes old snapshots although it only looks for updates, but not those of a service that is being changed', async () => {
+  it('the daemon deletes old snapshots in check-only mode, but not those of a service that is being changed', async () => {
     state.addRun('back', 'rollback', ['git'])
     state.startStep('back', 'git')
     const updates = {mode: 'report', schedule: '04:30', windowMs: HOUR_MS, keepMs: 0} as const
@@ -278,7 +278,7 @@ describe('the daemon', () => {
     expect(tidied).to.deep.equal(['broken', 'db'])
   })
 
-  it('starts what visitors ask for', async () => {
+  it('the daemon starts runs that the dashboard requests', async () => {
     const one = daemon()
     expect(one.start('backup', ['photos'], stop.signal)._unsafeUnwrapErr().kind).to.equal('not-found')
     expect(one.start('nothing', [], stop.signal)._unsafeUnwrapErr().kind).to.equal('usage')
@@ -287,7 +287,7 @@ describe('the daemon', () => {
     expect([runs(), state.steps(run).map(({service}) => service)]).to.deep.equal([['update 31T00:00'], ['db']])
   })
 
-  it('starts only what services are set up for', async () => {
+  it('the daemon starts only the jobs that a service is configured for', async () => {
     const photos: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [], exclude: []}
     const wiki = {...service('wiki'), backup: false}
     const one = daemon({services: [photos, wiki]})
@@ -314,7 +314,7 @@ describe('the daemon', () => {
     ])
   })
 
-  it('ends after what it has started', async () => {
+  it('the daemon waits for its running jobs before it exits', async () => {
     const one = daemon()
     took = HOUR_MS
     let ended = false
@@ -328,7 +328,7 @@ describe('the daemon', () => {
     expect(ended).to.equal(true)
   })
 
-  it('ends after the messages that it is sending, which it notes as sent', async () => {
+  it('the daemon finishes and records the alerts it is sending before it exits', async () => {
     const services = [{name: 'db', dependsOn: [], checks: []}]
     const monitoring = {cluster: false, intervalMs: 60_000, services} as unknown as AutopilotSettings['monitoring']
     let ended = false
@@ -344,14 +344,14 @@ describe('the daemon', () => {
     expect(ended).to.equal(true)
   })
 
-  it('tests restores at their time, and says what it could not clean up', async () => {
+  it('the daemon runs restore tests on schedule, and reports failed cleanups', async () => {
     const restoreTests = {schedule: '05:15'} as AutopilotSettings['restoreTests']
     void daemon({restoreTests, services: []}).run(stop.signal)
     await clock.tickAsync(6 * HOUR_MS)
     expect(done.slice(0, 2)).to.deep.equal(['restore-test: not allowed', 'restore-test 31T05:15'])
   })
 
-  it('looks for updates of the other services when one cannot be reached', async () => {
+  it('the daemon checks the other services for updates when one is unreachable', async () => {
     const updates = {mode: 'report', schedule: '04:30', windowMs: HOUR_MS, keepMs: 0} as const
     void daemon({updates, services: [service('broken'), service('db')]}).run(stop.signal)
     await clock.tickAsync(5 * HOUR_MS)
@@ -381,7 +381,7 @@ describe('the daemon', () => {
     expect(health.checks('db', 10)).to.have.length(2)
   })
 
-  it('checks everything at once, then each service at a time of its own', async () => {
+  it('the daemon checks all services at start, and staggers the later checks', async () => {
     const checked: string[] = []
     const names = (seconds: number): string[] => checked.splice(0).filter((text) => Number.parseInt(text) <= seconds)
     check = async (services, _signal, options) => {

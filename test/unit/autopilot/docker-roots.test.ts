@@ -116,7 +116,7 @@ describe('application.json', () => {
     expect(parseRecord(sortedJson(record))._unsafeUnwrap()).to.deep.equal(record)
   })
 
-  it('a record with a path that climbs or a name that is an option is refused', () => {
+  it('a record with a path traversal or a name that looks like an option is refused', () => {
     const volume = {name: 'data', path: '/data', driver: 'local', options: {}, labels: {}}
     expect(problemOf({volumes: [{...volume, path: '/data/../etc'}]})).to.contain('invalid volumes.0.path')
     expect(problemOf({volumes: [{...volume, name: '--help'}]})).to.contain('invalid volumes.0.name')

@@ -31,7 +31,7 @@ const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): N
   ...more,
 })
 
-describe('a first autopilot file', () => {
+describe('the config file that init drafts', () => {
   const draft = async (guests: readonly Guest[], storages: readonly NodeStorage[]) => {
     const pve = new StubPve()
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests, storages} as never))
@@ -39,7 +39,7 @@ describe('a first autopilot file', () => {
   }
   const local = (node: string) => storage('local', node, {shared: false, totalBytes: 99})
 
-  it('prefers a backup server, then what is shared, then what has most room', async () => {
+  it('the draft prefers a backup server, then shared storage, then the most free space', async () => {
     const best = async (...storages: readonly NodeStorage[]) => (await draft([], storages)).storage
     const nas = storage('nas', 'a')
     expect(await best(local('a'), nas, storage('pbs', 'a', {type: 'pbs', shared: false}))).to.equal('pbs')
@@ -51,7 +51,7 @@ describe('a first autopilot file', () => {
     )
   })
 
-  it('names each guest once, and its own storage where the best one is missing', async () => {
+  it('the draft lists each guest once, with its own storage where the best one is unavailable', async () => {
     const guests = [
       ...[guest(102, 'db', 'b', {type: 'lxc'}), guest(101, 'db', 'a'), guest(100, 'tmpl', 'a', {template: true})],
       ...[guest(103, 'off', 'c', {status: 'stopped'})],
@@ -64,7 +64,7 @@ describe('a first autopilot file', () => {
     ])
   })
 
-  it('covers all guests, and lists those that need their own storage', () => {
+  it('the draft covers all guests, and lists those that need their own storage', () => {
     const service = {name: '1st', type: 'vm', vmid: 7, storage: 'local', sameNode: true, stopped: true} as const
     const usual = {name: 'usual', type: 'vm', vmid: 8} as const
     const draft = {storage: 'nas', services: [service, usual]}
@@ -80,7 +80,7 @@ describe('a first autopilot file', () => {
     expect(parse(empty)).to.have.keys('backup', 'notifications', 'services')
   })
 
-  it('has examples that are valid without their #, each alone and all together', async () => {
+  it('the commented examples in the draft are valid, alone and together', async () => {
     const draft = {storage: 'nas', services: [{name: 'db', type: 'vm', vmid: 107, storage: 'local'}]} as const
     for (const text of [draftText(draft, {context: 'lab'}), draftText(undefined, {}), draftText({services: []}, {})]) {
       const lines = text.split('\n')
@@ -95,7 +95,7 @@ describe('a first autopilot file', () => {
     }
   })
 
-  it('names what runs on other computers, each once', () => {
+  it('the draft lists each service on another host once', () => {
     const hosted = [
       {type: 'docker', name: 'shop', settings: {compose: '/srv/shop'}},
       {type: 'libvirt', name: 'shop', host: 'root@nas', nameSetting: 'domain'},

@@ -5,19 +5,19 @@ import {drillReport, drillText, inDependencyOrder, stepNames} from '../../../src
 const service = (name: string, ...dependsOn: string[]) => ({name, dependsOn})
 
 describe('drills', () => {
-  it('restore what a service depends on first, and everything once', () => {
+  it('a drill restores dependencies first, and each service once', () => {
     const services = [service('shop', 'db', 'cache'), service('db', 'dns'), service('cache', 'dns'), service('dns')]
     expect(inDependencyOrder(['shop'], services)).to.deep.equal(['dns', 'db', 'cache', 'shop'])
     expect(inDependencyOrder(['cache', 'shop'], services)).to.deep.equal(['dns', 'cache', 'db', 'shop'])
     expect(inDependencyOrder(['a'], [service('a', 'b'), service('b', 'a')])).to.deep.equal(['b', 'a'])
   })
 
-  it('number what people do, and name a service once', () => {
+  it('a drill numbers its manual steps, and lists each service once', () => {
     const steps = ['Find the disk', {restore: ['dns', 'db']}, 'Call Ann', {restore: ['dns', 'shop']}]
     expect(stepNames({name: 'fire', steps})).to.deep.equal(['1. Find the disk', 'dns', 'db', '2. Call Ann', 'shop'])
   })
 
-  it('report in Markdown, which no finding can change', () => {
+  it('a finding cannot inject Markdown into a drill report', () => {
     const report = drillReport({name: 'fire', targetMs: 600_000}, '2027-01-06T12:00:00.000Z', [
       {step: '1. Find the disk', outcome: 'ok', seconds: 400, finding: 'in the *cellar*'},
       {step: 'db', outcome: 'failed', seconds: 260, finding: 'check: a|b\n<script>'},
@@ -41,7 +41,7 @@ Wednesday: **not finished**, **1 of 4 steps failed**. It took 11m 50s, **more th
 - db: check: a\\|b \\<script\\>`)
   })
 
-  it('report in a few lines that all went well', () => {
+  it('a successful drill has a short report', () => {
     const step = {step: 'db', outcome: 'ok', seconds: 600} as const
     const text = (finding?: string) =>
       drillText(

@@ -48,7 +48,7 @@ describe('drills', () => {
 
   const plan = {name: 'fire', targetMs: 600_000, steps: [{restore: ['db', 'shop']}, 'Call Ann']}
 
-  it('go on where they were interrupted, and report everything', async () => {
+  it('an interrupted drill resumes, and reports all its steps', async () => {
     const run = drills.planFor(plan)
     await drills.resume(run, options('interrupted'))
     expect(drills.report(run).steps.at(-1)).to.include({step: '1. Call Ann', outcome: 'open'})
@@ -64,7 +64,7 @@ describe('drills', () => {
     expect(told).to.deep.equal(['restore_test_failed shop'])
   })
 
-  it('fail where a person could not do something, or a service is gone', async () => {
+  it('a drill fails if a manual step failed or a service is gone', async () => {
     const run = drills.planFor({name: 'fire', steps: ['Call Ann', {restore: ['wiki']}]})
     const {results} = (await drills.resume(run, options({done: false})))._unsafeUnwrap()
     expect(results.map((one) => !one.ok && one.error.kind)).to.deep.equal(['check-failed', 'not-found'])

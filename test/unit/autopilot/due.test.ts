@@ -33,8 +33,8 @@ const up: [NotificationEvent, string] = ['service_recovered', 'was down']
 const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
 const SEE = 'To see more: homelab doctor'
 
-describe('what a channel says', () => {
-  it('is at once that something goes down, works, and goes down again', () => {
+describe('when a channel sends an alert', () => {
+  it('an outage, a recovery and another outage each alert at once', () => {
     expect(story({1: down, 5: up, 6: down}, 30)).to.deep.equal([
       `1 begins: refuses connections; Since minute 1.; ${SEE}`,
       '5 ends: was down; From minute 1 to minute 5.',
@@ -42,7 +42,7 @@ describe('what a channel says', () => {
     ])
   })
 
-  it('is once that something changes all the time, and then what it does for good', () => {
+  it('a flapping service alerts once, and again when it is stable', () => {
     const changes = {1: down, 2: up, 3: down, 4: up, 5: down, 6: up, 7: down, 8: up, 9: down}
     expect(story(changes, 200).map((text) => text.split(';')[0])).to.deep.equal([
       ...['1 begins: refuses connections', '2 ends: was down', '3 begins: refuses connections', '4 ends: was down'],
@@ -51,7 +51,7 @@ describe('what a channel says', () => {
     ])
   })
 
-  it('reminds of what is still down, with growing pauses of up to a day', () => {
+  it('reminders about an outage come at growing intervals of up to a day', () => {
     const said = story({0: down}, 60 * 24 * 4)
     const hours = said.map((text) => Number.parseInt(text) / 60)
     expect(hours).to.deep.equal([0, 4, 8, 16, 32, 56, 80])
@@ -74,12 +74,12 @@ describe('what a channel says', () => {
     expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
   })
 
-  it('is only that something was down, if that was over before the channel worked', () => {
+  it('an outage that ended before the channel worked sends only one alert', () => {
     const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
     expect(dueMessage(turns, undefined, 5 * MINUTE_MS, RULES)).to.include({phase: 'ends', begun: 'service_down'})
   })
 
-  it('is said again if it is not certain that the opposite did not arrive', () => {
+  it('an alert is sent again if the opposite alert may have arrived', () => {
     const turns = [down, up, down].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
     const told = {at: MINUTE_MS, sentAt: MINUTE_MS, phase: 'ends', isCertain: false} as const
     expect(dueMessage(turns, told, 3 * MINUTE_MS, RULES)?.phase).to.equal('begins')

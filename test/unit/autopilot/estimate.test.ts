@@ -26,12 +26,12 @@ const nights = (...backups: readonly (readonly [sizeBytes: number, addedBytes?: 
     ...(addedBytes !== undefined && {addedBytes}),
   }))
 
-describe('estimate of storage', () => {
-  it('counts backups of the same day as those of several', () => {
+describe('storage estimates', () => {
+  it('the estimate treats backups from one day like backups from several days', () => {
     expect(schedulePositions([NOW, NOW + 5, NOW + DAY, NOW + 4 * DAY], DAY)).to.deep.equal([0, 1, 2, 5])
   })
 
-  it('keeps as many backups as the retention allows', () => {
+  it('the estimate counts as many backups as the retention policy keeps', () => {
     const kept = (times: readonly number[], retention: Retention): number[] =>
       positionsAtFullRetention(times, {intervalMs: DAY, retention, timeZone: 'UTC'})
     expect(kept([NOW], {last: 3})).to.deep.equal([0, 1, 2])
@@ -81,7 +81,7 @@ describe('estimate of storage', () => {
     expect(estimateStorageNeed([], changed(0.1, 0.2, 9), CLOCK)?.changes).to.equal('assumed')
   })
 
-  it('recommends what saves much or fits on the disk', () => {
+  it('the estimate recommends the backend that saves much space or fits on the disk', () => {
     const use = (fullBytes: number): {nowBytes: number; fullBytes: number} => ({nowBytes: 0, fullBytes})
     const choose = (files: number, restic: number, bytes: number) =>
       recommend({files: use(files * GIB), restic: use(restic * GIB)}, {path: '/mnt/backups', bytes: bytes * GIB})
@@ -104,7 +104,7 @@ describe('estimate of storage', () => {
   })
 })
 
-describe('the room for backups of guests', () => {
+describe('free space for guest backups', () => {
   const storage = (name: string, node: string, totalGib: number, more: Partial<NodeStorage> = {}): NodeStorage => ({
     storage: name,
     node,
@@ -122,7 +122,7 @@ describe('the room for backups of guests', () => {
     pbs: {nowBytes: GIB, fullBytes: 2 * GIB},
   })
 
-  it('is that of each storage, and counts what the present backups take', () => {
+  it('the available space is computed per storage, and includes the size of the existing backups', () => {
     const storages = [
       ...[storage('nas', 'a', 100), storage('nas', 'b', 100), storage('pbs', 'a', 13, {type: 'pbs'})],
       ...[storage('local', 'a', 50, {shared: false}), storage('local', 'b', 500, {shared: false})],

@@ -55,16 +55,16 @@ describe('the .vmx file of a restored ESXi VM', () => {
     'suspend.directory = "[other] victim"',
     'memSize = "64"\rserial1.fileName = "victim"',
   ]) {
-    it(`drops ${JSON.stringify(hostile)}`, () => expect(restore(hostile).text).not.to.contain('victim'))
+    it(`the .vmx filter drops ${JSON.stringify(hostile)}`, () => expect(restore(hostile).text).not.to.contain('victim'))
   }
 
-  it('cannot get a new line from an escaped value', () => {
+  it('an escaped value cannot add a line to the .vmx file', () => {
     expect(restore('annotation = "|22|0Aserial0.present = |22TRUE"').text).not.to.match(/^serial0/m)
   })
 })
 
 describe('ESXi disk descriptors', () => {
-  it('keep what describes a SEsparse layer, and lose what names other files', () => {
+  it('a descriptor keeps its SEsparse settings, and loses references to other files', () => {
     const text = descriptor(
       'RW 2048 SESPARSE "a b-000001-sesparse.vmdk"',
       'parentFileNameHint="a b.vmdk"',
@@ -86,16 +86,16 @@ describe('ESXi disk descriptors', () => {
     [descriptor('RW 8 VMFS "a-flat.vmdk"', 'encryptionKeys="vmware:key/list"'), 'encrypted'],
     [descriptor('RW 8 VMFSSPARSE "a-delta.vmdk"'), 'does not match its parent'],
   ] as const) {
-    it(`are refused with ${JSON.stringify(text.split('\r\n').at(-1))}`, () =>
+    it(`a descriptor with ${JSON.stringify(text.split('\r\n').at(-1))} is refused`, () =>
       expect(parseDescriptor(text)._unsafeUnwrapErr()).to.contain(reason))
   }
 
-  it('cannot block the process with a long row of spaces', () => {
+  it('a long run of spaces in a descriptor cannot block the process', () => {
     const text = descriptor('RW 8 VMFS "a-flat.vmdk"', `ddb.uuid =${' '.repeat(2 ** 20)}a"b`)
     expect(parseDescriptor(text)._unsafeUnwrap().database).to.deep.equal([])
   })
 
-  it('never lead out of the datastores', () => {
+  it('a descriptor never refers to a path outside the datastores', () => {
     const from = {datastore: 'ssd', path: 'web/web.vmdk'}
     const datastores = [
       {name: 'hdd', browser: undefined, freeBytes: 0, isAccessible: true, mounts: ['/vmfs/volumes/5e']},
@@ -131,7 +131,7 @@ describe('the archive of an ESXi VM', () => {
     )
   }
 
-  it('gets its file names from the slots, whatever the descriptors say', async () => {
+  it('restored ESXi files are named after their slots, regardless of the descriptors', async () => {
     const [layer] = (await read())._unsafeUnwrap().disks[0]!.layers
     const written = formatDescriptor(layer!.descriptor)
     expect(written.toString()).to.contain('"scsi0-0-flat.vmdk"').and.not.contain('victim')
@@ -149,17 +149,17 @@ describe('the archive of an ESXi VM', () => {
     ['an additional file', {'../victim': 'x'}, 'unknown files'],
     ['a base with a parent', {'scsi0-0.vmdk': descriptor('RW 1 SESPARSE "a"', 'parentFileNameHint="/x"')}, 'chain'],
   ] as const) {
-    it(`is refused with ${title}`, async () =>
+    it(`an ESXi archive with ${title} is refused`, async () =>
       expect((await read(changes))._unsafeUnwrapErr().message).to.contain(reason))
   }
 
-  it('is refused without its end', async () => {
+  it('a truncated ESXi archive is refused', async () => {
     expect((await read({}, Buffer.alloc(0)))._unsafeUnwrapErr().kind).to.equal('check-failed')
   })
 })
 
 describe('the ESXi hosts of a config file', () => {
-  it('need a password and a unique name, and each service must name one of them', () => {
+  it('each ESXi host needs a password and a unique name, and each service must name a host', () => {
     const hosts = [
       {name: 'esx1', address: 'a', password_env: 'A'},
       {name: 'esx1', address: 'b'},

@@ -120,7 +120,7 @@ function inert(schema: Schema, path: string, place: Place): string[] {
   })
 }
 
-it('every setting of the autopilot file has an effect, or gives a warning', () => {
+it('every setting of the autopilot config file has an effect, or causes a warning', () => {
   const {global: _, ...properties} = (autopilotJsonSchema() as Schema).properties!
   const services = [{name: 'first', type: 'generic', backup_paths: ['/srv/first']}]
   const base = {services, esxi_hosts: [{name: 'esx1', address: 'esx1.lan'}]}

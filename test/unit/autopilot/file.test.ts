@@ -12,7 +12,7 @@ import {pluginsOf} from '../../../src/autopilot/settings/settings.js'
 
 const SAMPLES = path.resolve('test/fixtures/autopilot')
 
-describe('the autopilot file', () => {
+describe('the autopilot config file', () => {
   let folder: string
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-config-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
@@ -44,12 +44,12 @@ describe('the autopilot file', () => {
   }
 
   for (const name of fs.readdirSync(SAMPLES).filter((entry) => entry.endsWith('.yaml'))) {
-    it(`${name}, as people have it, loads unchanged`, async () => {
+    it(`the real-world config file ${name} loads unchanged`, async () => {
       expect((await load(fs.readFileSync(path.join(SAMPLES, name), 'utf8'))).isOk()).to.equal(true)
     })
   }
 
-  it('has the same keys under global', async () => {
+  it('the same keys work under global', async () => {
     const settings = (await load('global: {backup: {retention_days: 30}, timezone: Europe/Berlin}'))._unsafeUnwrap()
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
@@ -58,7 +58,7 @@ describe('the autopilot file', () => {
     ])
   })
 
-  it('uses restic if it names a repository, and warns of keys that others make useless', async () => {
+  it('a repository setting selects restic, and keys without effect cause a warning', async () => {
     const backupOf = async (keys: string) => (await load(`backup: {${keys}}`))._unsafeUnwrap()
     expect((await backupOf('root: /a, repository: /b')).backup.backend).to.equal('restic')
     const keys = 'root: /a, backend: files, repository: /b, repository_password_env: X, retention_days: 3'
@@ -69,7 +69,7 @@ describe('the autopilot file', () => {
     ])
   })
 
-  it('warns of checks that a restore test cannot run, and takes folders to exclude with a slash', async () => {
+  it('checks that a restore test cannot run cause a warning, and excluded folders may end with a slash', async () => {
     const test = (type: string) => `restore_testing: {health_checks: [{type: ${type}, name: a.lan}]}`
     const services = [
       `{name: a, type: generic, backup_paths: [/a], exclude: [cache/, /a/b//], ${test('dns')}}`,
@@ -84,7 +84,7 @@ describe('the autopilot file', () => {
     ])
   })
 
-  it('in a cloned project does not count if it is a link to something without an end', async () => {
+  it('a project config file that links to an endless device is ignored', async () => {
     const cwd = path.join(folder, 'project')
     fs.mkdirSync(cwd)
     fs.symlinkSync('/dev/zero', path.join(cwd, 'homelab-autopilot.yaml'))
@@ -92,7 +92,7 @@ describe('the autopilot file', () => {
     expect(failed.message).to.equal('no autopilot config file found')
   })
 
-  it('takes more services from services.d', async () => {
+  it('loads more services from services.d', async () => {
     const more = {
       'a.yaml': 'name: one\ntype: vm',
       'b.yml': '- {name: two, type: lxc}\n- {name: three, type: lxc}',
@@ -108,7 +108,7 @@ describe('the autopilot file', () => {
     ])
   })
 
-  it('names copies that would never be made, and places with the same name', async () => {
+  it('reports copies that would never run, and destinations with the same name', async () => {
     const copies = [
       ...['{name: usb, root: /a}', '{name: usb, root: /b}', '{name: backup, root: /c, services: [photo]}'],
       ...['{name: nas, storage: nas, services: [docs, db]}', '{name: friend, schedule: daily}'],
@@ -130,7 +130,7 @@ describe('the autopilot file', () => {
     expect(warnings).to.include('the destination usb lists db, which is not a service')
   })
 
-  it('watches the cluster if one of its guests is a service', async () => {
+  it('monitors the cluster if one of its guests is a service', async () => {
     const watches = async (text: string) => (await load(text))._unsafeUnwrap().monitoring.cluster
     expect(await watches('services: [{name: db, type: vm}]')).to.equal(true)
     expect(await watches('hypervisor: {host: pve1.lan}')).to.equal(true)
@@ -155,7 +155,7 @@ describe('the autopilot file', () => {
     expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under services')
   })
 
-  it('reports all problems at once, each with its place and remedy', async () => {
+  it('reports all config errors at once, each with its position and fix', async () => {
     const text = `backup: {root: relative, schedule: "25:00", retention: {keep_dayly: 3}}
 notifications:
   - {type: ntfy, ur: b}
@@ -195,7 +195,7 @@ services:
     ])
   })
 
-  it('reports mistakes in drills with their places, also for services of other files', async () => {
+  it('reports errors in drills with their positions, also for services from other files', async () => {
     const drills = `drills:
   - name: fire
     steps: [Call Ann, {restore: one}]
@@ -262,7 +262,7 @@ services:
     ])
   })
 
-  it('knows what some programs consist of, unless the file says it', async () => {
+  it('presets supply the paths of common programs, unless the config file sets them', async () => {
     const text = `services:
   - {name: a, type: caddy}
   - {name: b, type: nginx-proxy-manager, host: root@npm}
@@ -284,7 +284,7 @@ services:
     ])
   })
 
-  it('takes plugins for services, checks, updates and channels', async () => {
+  it('accepts plugins for services, checks, updates and channels', async () => {
     const text = `notifications: [{type: plugin, plugin: matrix, options: {url: a, url_file: b}}]
 services:
   - name: a
@@ -321,7 +321,7 @@ services:
     }
   })
 
-  it('updates a service where it is', async () => {
+  it('an update runs on the host of its service', async () => {
     const settings = await load(`services:
   - {name: node, type: host, host: root@pve1, update: {strategy: apt}}
   - {name: wiki, type: generic, backup: false, host: root@web, update: {strategy: apt, host: root@db}}
@@ -356,14 +356,14 @@ services:
     expect(services[0]).to.deep.include({paths: [], restorePaths: ['/tank/vms']})
   })
 
-  it('resolves paths, which tar would restore elsewhere otherwise', async () => {
+  it('paths are resolved, so that tar restores them to the right location', async () => {
     const {services} = (
       await load('services: [{name: a, type: generic, backup_paths: [/srv/a/../b/, //srv//c, /]}]')
     )._unsafeUnwrap()
     expect(services[0]?.paths).to.deep.equal(['/srv/b', '/srv/c', '/'])
   })
 
-  it('checks guests and units by default, and nothing that is switched off', async () => {
+  it('guests and units are checked by default, unless monitoring is off', async () => {
     const {monitoring} = (
       await load(`monitoring: {uplink: ['[2606:4700::1111]:443'], timeout: 5s}
 services:
@@ -391,7 +391,7 @@ services:
     ])
   })
 
-  it('reads secrets only when they are needed, and must be private if it contains one', async () => {
+  it('secrets are read lazily, and a config file that contains one must be private', async () => {
     const channel = (key: string) => `notifications: [{type: apprise, ${key}}]`
     const settings = (await load(channel('urls_env: PASSWORD')))._unsafeUnwrap()
     expect(JSON.stringify(settings)).not.to.contain('from env')
@@ -412,7 +412,7 @@ services:
     expect(one!.on).to.deep.equal(list!.on).and.to.include('backup_success')
   })
 
-  it('keeps the names of the events, which files have', () => {
+  it('existing event names stay valid', () => {
     const problems = EVENT_GROUPS['failure'] ?? []
     expect(problems.join(' ')).to.equal(
       'backup_failed backup_stale backup_notice copies_kept update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
@@ -421,7 +421,7 @@ services:
     expect(Object.keys(EVENTS)).to.have.members([...problems, ...others])
   })
 
-  it('has a JSON Schema', () => {
+  it('the config file has a JSON Schema', () => {
     const schema = autopilotJsonSchema() as {properties: Record<string, unknown>}
     expect(Object.keys(schema.properties)).to.include.members(['global', 'backup', 'notifications', 'services'])
     expect(JSON.stringify(schema)).to.contain('Proxmox storage for backups of VMs and containers.')

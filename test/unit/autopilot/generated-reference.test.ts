@@ -95,7 +95,7 @@ const defaultsIn = (schema: $ZodType) =>
     .filter(({key, value}) => value !== undefined && !key.startsWith('global.'))
 
 describe('the generated reference', () => {
-  it('is up to date (if not, run: npm run docs)', async () => {
+  it('the generated reference is up to date (if not, run: npm run docs)', async () => {
     const generated = await generatedDocs()
     const committed = filesIn('docs/reference')
       .filter((file) => file.endsWith('.md'))
@@ -220,19 +220,19 @@ describe('the documented defaults', () => {
   const comparable = (settings: object) =>
     JSON.stringify(settings, (_key, value: unknown) => (value instanceof Set ? [...value] : value))
 
-  it('of the autopilot give the same settings as omitting the key', () => {
+  it('the documented autopilot defaults give the same settings as omitting the key', () => {
     const defaults = defaultsIn(autopilotSchema).filter(({key}) => !APPLIED_LATER.test(key))
     expect(defaults.length).to.be.greaterThan(35)
     const wrong = defaults.filter(({key, value}) => comparable(settingsWith(key, value)) !== comparable(settingsWith()))
     expect(wrong).to.deep.equal([])
   })
 
-  it('state the time limit that hooks really have', () => {
+  it('the documented hook time limit is the real one', () => {
     const {key, value} = defaultsIn(autopilotSchema).find((entry) => entry.key === 'backup.command_timeout')!
     expect(settingsWith(key, value).services[0]!.commandMs).to.equal(COMMAND_MS)
   })
 
-  it('of config.yaml match the values that the client uses', () => {
+  it('the documented config.yaml defaults match the values that the client uses', () => {
     const documented = Object.fromEntries(defaultsIn(configurationSchema).map(({key, value}) => [key, value]))
     const {images} = settingsOf(
       {images: {own: {url: 'https://mirror.test/own.qcow2'}}},

@@ -21,7 +21,7 @@ const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): N
 })
 const names = (list: readonly NodeStorage[]): string[] => list.map((one) => `${one.storage} ${one.node}`)
 
-describe('storages that grow', () => {
+describe('growing storages', () => {
   let clock: FakeClock
   let pve: StubPve
   let asked: string[]
@@ -54,7 +54,7 @@ describe('storages that grow', () => {
     })
   })
 
-  it('are looked at once an hour if they are half full, shared ones once', async () => {
+  it('half-full storages are sampled hourly, and shared storages only once', async () => {
     const health = new ClusterHealth(pve)
     const {quorate, storages, unavailable} = (await health.read())._unsafeUnwrap()
     expect([quorate, names(unavailable)]).to.deep.equal([false, ['usb a']])
@@ -69,7 +69,7 @@ describe('storages that grow', () => {
     expect(asked).to.deep.equal(['nas a', 'local c', 'nas a', 'local c'])
   })
 
-  it('are all looked at on request, and need no cluster', async () => {
+  it('all storages are sampled on request, and sampling works without a cluster', async () => {
     pve.stub(Inventory).status.callsFake(() => okAsync({members: []} as never))
     expect((await new ClusterHealth(pve).read(0))._unsafeUnwrap().quorate).to.equal(true)
     expect(asked).to.deep.equal(['nas a', 'local a', 'local c'])

@@ -53,7 +53,7 @@ describe('snapshots before updates', () => {
     return {broken, did, updates: new GuestUpdates(pve, settings)}
   }
 
-  it('are made once for each run, and only if they are wanted', async () => {
+  it('an update snapshot is created once per run, and only if configured', async () => {
     const {did, updates} = setUp()
     expect((await updates.createRollbackPoint(RUN))._unsafeUnwrap()).to.deep.equal({id: NAME, run: RUN, time: 1000})
     expect(did).to.deep.equal(['find vmid=101', `create ${NAME} no`])
@@ -67,7 +67,7 @@ describe('snapshots before updates', () => {
     ])
   })
 
-  it('replace one that is incomplete', async () => {
+  it('an incomplete update snapshot is replaced', async () => {
     const {broken, did, updates} = setUp([snapshot(NAME, {snapState: 'prepare'})])
     await updates.createRollbackPoint(RUN)
     expect(did.slice(1)).to.deep.equal([`delete ${NAME} by force`, `create ${NAME} no`])
@@ -76,7 +76,7 @@ describe('snapshots before updates', () => {
     expect(did.at(-1)).to.equal(`delete ${NAME} by force`)
   })
 
-  it('prevent the update if they cannot be made, unless people choose otherwise', async () => {
+  it('a failed snapshot prevents the update, unless the config file allows it', async () => {
     const {broken, updates} = setUp()
     broken.set('create', failure('refused', 'full', {hint: 'Free up space'}))
     const failed = (await updates.createRollbackPoint(RUN))._unsafeUnwrapErr()
@@ -90,7 +90,7 @@ describe('snapshots before updates', () => {
     )
   })
 
-  it('are found again, the newest first, and nothing else is taken for one', async () => {
+  it('update snapshots are listed newest first, without other snapshots', async () => {
     const older = '20260101-030405-abcd'
     const {did, updates} = setUp([
       ...[snapshot(`homelab-${older}`), snapshot(NAME, {createdAt: '2026-01-02T00:00:00.000Z'})],
@@ -107,7 +107,7 @@ describe('snapshots before updates', () => {
 })
 
 describe('programs in a container', () => {
-  it('are stopped if they print without end', async () => {
+  it('a program in a container is stopped if its output is endless', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ssh-'))
     fs.writeFileSync(path.join(folder, 'ssh'), '#!/bin/sh\necho homelab:output; exec cat /dev/zero\n', {mode: 0o755})
     const pve = new StubPve()

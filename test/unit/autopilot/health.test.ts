@@ -52,7 +52,7 @@ class Checks {
 }
 
 describe('health', () => {
-  it('is lost after three failures in a row, and back after as many successes as configured', () => {
+  it('a service is down after three consecutive failures, and up after the configured number of successes', () => {
     const checks = new Checks(3, 2)
     const states = ['web!', 'web!', 'web', 'web!', 'web!', 'web!', 'web!', 'web', 'web!', 'web', 'web'].map((result) =>
       checks.round(result),
@@ -66,7 +66,7 @@ describe('health', () => {
     ])
   })
 
-  it('of what depends on a broken service is not reported, and does not count until that works again', () => {
+  it('a service whose dependency is down is not reported until the dependency recovers', () => {
     const checks = new Checks(2)
     expect(checks.round('shop!<web', 'web!<db', 'db!')).to.equal('unreachable (db), unreachable (db), failing')
     expect(checks.round('shop!<web', 'web!<db', 'db!')).to.equal('unreachable (db), unreachable (db), down')
@@ -78,7 +78,7 @@ describe('health', () => {
     ])
   })
 
-  it('has to be checked again at once where it is not certain yet', () => {
+  it('an uncertain health state is checked again at once', () => {
     const health = (name: string, state: Health['state'], count = 0, cause?: string): Health => ({
       ...service(name),
       state,
@@ -95,13 +95,13 @@ describe('health', () => {
     expect(undecided.map(({name}) => name)).to.deep.equal(['a', 'b', 'c'])
   })
 
-  it('uses the last state of what was not checked', () => {
+  it('a service that was not checked keeps its last state', () => {
     const checks = new Checks(1)
     checks.round('db!')
     expect(checks.round('web!<db')).to.equal('unreachable (db)')
   })
 
-  it('is unknown if the check itself does not work, which says nothing about what depends on the service', () => {
+  it('a broken check makes the health unknown, and does not affect dependent services', () => {
     const checks = new Checks(2)
     expect(checks.round('web?', 'shop!<web')).to.equal('failing, failing')
     expect(checks.round('web?', 'shop<web')).to.equal('unknown, up')
@@ -114,7 +114,7 @@ describe('health', () => {
     ])
   })
 
-  it('may be lost in a maintenance window, and is reported if it is not back afterwards', () => {
+  it('an outage in a maintenance window is reported only if it outlasts the window', () => {
     const checks = new Checks(1)
     checks.maintained.add('db')
     expect(checks.round('db!', 'web!<db')).to.equal('maintenance, maintenance (db)')
@@ -126,7 +126,7 @@ describe('health', () => {
 })
 
 describe('maintenance windows', () => {
-  it('are open from their start for as long as they last', () => {
+  it('a maintenance window is open from its start for its duration', () => {
     const open = (time: string) =>
       isOpen({schedule: 'sun 03:00', durationMs: 2 * 3600 * SECOND}, Date.parse(time), 'Europe/Berlin')
     expect(
@@ -136,7 +136,7 @@ describe('maintenance windows', () => {
 })
 
 describe('checks', () => {
-  it('need the internet connection for public addresses and names', () => {
+  it('checks of public addresses and names depend on the internet connection', () => {
     const host = (name: string): HealthCheck => ({type: 'ping', host: name, timeoutMs: 1})
     const url = (address: string): HealthCheck => ({type: 'http', url: address, timeoutMs: 1})
     const outside = [host('example.org'), host('1.1.1.1'), url('https://[2606:4700::1111]/'), url('http://a.example')]
@@ -148,7 +148,7 @@ describe('checks', () => {
     expect(inside.filter((check) => isExternal(check))).to.deep.equal([])
   })
 
-  it('find services that depend on themselves, or on what does not exist', () => {
+  it('circular and unknown dependencies are detected', () => {
     const services = {web: ['db', 'cache'], db: ['disk'], disk: ['db'], mail: ['dns'], cache: []}
     const list = Object.entries(services).map(([name, dependsOn]) => ({name, dependsOn}))
     expect(dependencyProblems(list)).to.deep.equal([
@@ -162,13 +162,13 @@ describe('the forecast of a storage', () => {
   const points = (used: readonly number[]) =>
     used.flatMap((usedBytes, day) => [0, 0.5].map((part) => ({time: (day + part) * DAY, usedBytes})))
 
-  it('follows the usual growth, whatever was moved there or deleted once', () => {
+  it('the forecast follows the usual growth, and ignores one-off changes', () => {
     expect(daysUntilFull(points([10, 12, 14, 16, 18, 20]), 100)).to.equal(40)
     expect(daysUntilFull(points([10, 12, 14, 16, 48, 50, 52, 54, 56, 58]), 100)).to.be.within(5, 21)
     expect(daysUntilFull(points([80, 82, 84, 86, 8, 10, 12, 14, 16, 18, 20, 22]), 100)).to.be.greaterThan(30)
   })
 
-  it('is left out if it does not grow, or is new', () => {
+  it('a new or stable storage has no forecast', () => {
     expect(daysUntilFull(points([50, 50, 50, 50]), 100)).to.equal(undefined)
     expect(daysUntilFull(points([50, 40, 30, 20]), 100)).to.equal(undefined)
     expect(daysUntilFull(points([10, 20, 30]), 100)).to.equal(undefined)

@@ -37,9 +37,9 @@ const PAST: Readonly<Record<string, readonly [steps: readonly Partial<ServiceSte
   ],
 }
 
-describe('updates of hosts', () => {
+describe('host updates', () => {
   for (const [what, [steps, run]] of Object.entries(PAST)) {
-    it(`${run === undefined ? 'cannot' : 'can'} be undone after ${what}`, async () => {
+    it(`a host update ${run === undefined ? 'cannot' : 'can'} be rolled back after ${what}`, async () => {
       const stepsOf = () => steps.map((step, index) => ({run: RUNS[index], ...step}) as ServiceStep)
       const needs = {programs: new Programs({}), state: {stepsOf}, timing: systemClock}
       const updater = (update: ScriptUpdate) => hostUpdater({name: 'wiki'}, update, needs, undefined)

@@ -105,7 +105,7 @@ describe('installing updates', () => {
     })
   }
 
-  it('tells what was really installed, what is left, and why something failed', async () => {
+  it('an update reports the installed packages, the remaining ones and the cause of a failure', async () => {
     const before = '== updates\nInst a [1] (2 x)\nInst b [1] (2 x)\n== end 0'
     const after = '== packages\niF  b 2\n== updates\n== end 0'
     const log = 'Setting up b (2) ...\nno room\ndpkg: error processing package b (--configure):\n subprocess failed'
@@ -124,13 +124,13 @@ describe('installing updates', () => {
     expect(failed).to.deep.include({message: 'apt failed: b: no room (log: /var/log/apt/term.log)', details: {updates}})
   })
 
-  it('tidies up before packages are installed again', async () => {
+  it('an update repairs the package state before it installs again', async () => {
     const {did} = await install({kept: 'gone', update: apt})
     expect(did.replace(/start .*, tidy/, 'start, tidy')).to.equal('tidy, start, tidy, ask')
   })
 })
 
-describe('updates of computers', () => {
+describe('host updates', () => {
   const updater = (update: Parameters<typeof hostUpdater>[1], answers: readonly Result<string, Failure>[] = []) => {
     const ran: Program[] = []
     const run = async (program: Program) => (ran.push(program), answers[ran.length - 1] ?? ok('0'))
@@ -139,7 +139,7 @@ describe('updates of computers', () => {
   }
   const host = {destination: 'root@nas'}
 
-  it('run on their host, and only scripts can undo them', async () => {
+  it('host updates run on their host, and only scripts can roll them back', async () => {
     const undo = ['/opt/undo']
     const one = updater({...script, host, undo, check: ['/opt/list']}, [ok(' a-1 \n\nb-2\n'), ok('')])
     expect((await one.updater.available())._unsafeUnwrap()).to.deep.equal([{name: 'a-1'}, {name: 'b-2'}])
@@ -156,7 +156,7 @@ describe('updates of computers', () => {
     expect((await updater(script).updater.available())._unsafeUnwrap()).to.deep.equal([{name: '/opt/update --all'}])
   })
 
-  it('say that a restart is needed, which is left to people', async () => {
+  it('a host update reports a needed reboot, but does not reboot', async () => {
     const warnings = async (answers: readonly Result<string, Failure>[]) =>
       (await updater({...apt, snapshot: true, restart: true}, answers).updater.apply('r1', false))._unsafeUnwrap()
         .warnings

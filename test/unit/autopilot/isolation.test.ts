@@ -12,7 +12,7 @@ import {dangers, guests, isolationTrial} from '../../helpers/isolation-trials.js
 const RUNS = Number(process.env['ISOLATION_RUNS'] ?? 1000)
 
 describe('restore tests', () => {
-  it(`never start a guest that is connected to anything (${RUNS} guests)`, () => {
+  it(`a restore test never starts a guest that is connected to anything (${RUNS} guests)`, () => {
     let started = 0
     fc.assert(
       fc.property(guests, ({saved, type}) => {
@@ -27,7 +27,7 @@ describe('restore tests', () => {
     expect(started).to.be.greaterThan(RUNS / 5)
   })
 
-  it(`notice a server that ignores what it is asked for (${RUNS} guests)`, () => {
+  it(`a restore test detects a server that ignores the isolation settings (${RUNS} guests)`, () => {
     fc.assert(
       fc.property(guests, ({saved, type}) => {
         const {config, starts} = isolationTrial(type, saved, false)
@@ -37,12 +37,12 @@ describe('restore tests', () => {
     )
   })
 
-  it('notice a guest without systemd', () => {
+  it('a restore test detects a guest without systemd', () => {
     const {stdout} = spawnSync('/bin/sh', ['-c', systemCheck().script], {encoding: 'utf8', env: {PATH: '/none'}})
     expect(stdout.trim()).to.equal(NO_SYSTEMD)
   })
 
-  it('do not fail because of a unit that fails in the original, too', () => {
+  it('a restore test ignores a unit that also fails in the original', () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-units-'))
     const list = 'a.service loaded failed failed A\nb.service loaded failed failed B\n'
     fs.writeFileSync(path.join(folder, 'systemctl'), `#!/bin/sh\n[ "$1" != list-units ] || printf '${list}'\n`, {
@@ -59,7 +59,7 @@ describe('restore tests', () => {
     fs.rmSync(folder, {recursive: true, maxRetries: 10})
   })
 
-  it('have each service in turn, important ones twice as often', () => {
+  it('restore tests rotate through the services, and test important ones twice as often', () => {
     for (const [services, perRound, high] of [
       [10, 3, 2],
       [7, 1, 3],
@@ -86,7 +86,7 @@ describe('restore tests', () => {
     }
   })
 
-  it('have names that hosts can have', () => {
+  it('test guests have valid host names', () => {
     const names = ['db', 'my_db.x', `${'a'.repeat(57)}_b`].map((name) => testGuestName(name))
     expect(names).to.deep.equal(['test-db', 'test-my-db-x', `test-${'a'.repeat(57)}`])
   })

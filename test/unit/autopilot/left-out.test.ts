@@ -25,7 +25,7 @@ describe('a component that cannot be backed up', () => {
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-left-out-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
-  it('is a disk of a virtual machine of libvirt whose file is missing, or that is no file', async () => {
+  it('a libvirt disk that is missing or is not a file is reported as left out', async () => {
     program('virsh', `case "$*" in *domstate*) echo shut off ;; *dumpxml*) cat ${at('domain.xml')} ;; esac`)
     program(
       'qemu-img',
@@ -49,7 +49,7 @@ describe('a component that cannot be backed up', () => {
     expect((await inventory(block))._unsafeUnwrap().leftOut[1]?.problem).to.equal('no disk of the VM is an image file')
   })
 
-  it('is a volume that a Compose project does not use any more, although it has data', async () => {
+  it('a volume with data that a Compose project no longer uses is reported as left out', async () => {
     for (const name of ['project', 'old', 'new', 'pruned']) fs.mkdirSync(at(name))
     fs.writeFileSync(at('old/table'), 'rows')
     const components = ['project', 'old', 'pruned'].map((name) => ({name: at(name), files: 1, sizeBytes: 4}))
@@ -69,7 +69,7 @@ describe('a component that cannot be backed up', () => {
     expect(await capture(service({paths}), components)).to.deep.equal([])
   })
 
-  it('is an entry that a plugin no longer writes, unless it is dated, unused or excluded', async () => {
+  it('an entry that a plugin no longer writes is reported, unless it is dated, unused or excluded', async () => {
     const script = `cd "$(sed 's/.*"directory":"\\([^"]*\\)".*/\\1/')" || exit
       mkdir empty files; touch db.sql export-2026-01-31.json files/a scratch.tmp; echo '{}'`
     const plugin = {name: 'notes', timeoutMs: 10_000, options: {}, find: () => ok(program('plugin', script))}
@@ -84,7 +84,7 @@ describe('a component that cannot be backed up', () => {
     expect(fs.existsSync(`/var/tmp/homelab-${RUN}-${notes.name}`)).to.equal(false)
   })
 
-  it('is everything if a plugin succeeds without writing a file', async () => {
+  it('a plugin that succeeds without writing a file is reported', async () => {
     const file = program('plugin', `mkdir ${at('files/empty')}; echo '{}'`)
     const plugin = {name: 'notes', timeoutMs: 10_000, options: {}, find: () => ok(file)} as unknown as Plugin
     const notes = service({type: 'plugin', plugin})

@@ -90,7 +90,7 @@ describe('a new libvirt VM from a backup', () => {
     '</devices><os><kernel>/HOST</kernel><acpi><table>/HOST</table></acpi><nvram>/HOST</nvram></os><devices>',
   ]
 
-  it('loses every setting that reaches its host, as a test guest and as a clone', async () => {
+  it('a restored libvirt test guest or clone loses every setting that reaches its host', async () => {
     for (const devices of HOST_ACCESS) {
       for (const isIsolated of [true, false]) {
         const converted = await convert(domain(devices), {'/a': RAW}, isIsolated)
@@ -99,7 +99,7 @@ describe('a new libvirt VM from a backup', () => {
     }
   })
 
-  it('is refused if its definition or an image could read a file of the host', async () => {
+  it('a libvirt restore is refused if the definition or an image could read a file on the host', async () => {
     const cases: [xml: string, files: Files, message: string][] = [
       [domain(disk('/etc/shadow', 'raw')), {}, 'refers to /etc/shadow'],
       [domain(disk('/a', 'raw')), {'/a': '/etc/shadow'}, 'refers to /a'],
@@ -126,7 +126,7 @@ describe('a new libvirt VM from a backup', () => {
       expect((await convert(xml, files))._unsafeUnwrapErr().message).to.contain(message)
   })
 
-  it('gets a backing chain of its own, without the backing files that the definition overrides', async () => {
+  it('a restored libvirt VM gets its own backing chain, without the overridden backing files', async () => {
     const files = {'/a': 'real/a', '/real/a': qcow2({backing: 'b'}), '/b': RAW, '/c': qcow2({backing: '/etc/shadow'})}
     const {moves} = (await convert(domain(disk('/a') + disk('/c', 'qcow2', '<backingStore/>')), files))._unsafeUnwrap()
     expect(moves).to.deep.equal([
@@ -136,7 +136,7 @@ describe('a new libvirt VM from a backup', () => {
     ])
   })
 
-  it('gets only the state files of the TPM, wherever the definition keeps them', async () => {
+  it('a restored libvirt VM gets only the TPM state files, wherever the definition keeps them', async () => {
     const tpm = (source: string): string => domain(`<tpm><backend type="emulator">${source}</backend></tpm>`)
     const targets = async (xml: string, files: Files) =>
       (await convert(xml, files))._unsafeUnwrap().moves.map((move) => move.path)
@@ -147,7 +147,7 @@ describe('a new libvirt VM from a backup', () => {
 })
 
 describe('the definition of a libvirt VM', () => {
-  it('names everything that its files do not cover as left out', async () => {
+  it('every device that the files of a libvirt VM do not cover is listed as left out', async () => {
     const devices = `${disk('/a', 'raw', '<encryption/>')}
       <disk type="block"><source dev="/dev/sdb"/><target dev="vdb"/></disk>
       <disk type="network"><source protocol="rbd"/><target dev="vdc"/></disk>
@@ -168,7 +168,7 @@ describe('the definition of a libvirt VM', () => {
     expect(rollbackLimitation(definition)?.text).to.contain('disk vdb is not an image file')
   })
 
-  it('allows no snapshot of its memory if it has a device of the host', async () => {
+  it('a libvirt VM with a host device gets no memory snapshot', async () => {
     const allows = async (devices: string) =>
       allowsInternalSnapshot((await parseDomain(domain(disk('/a') + devices)))._unsafeUnwrap())
     expect(await allows('')).to.equal(true)
@@ -191,14 +191,14 @@ describe('the guest agent of a libvirt VM', () => {
     return new GuestAgent(host, 'id', systemClock, new AbortController().signal).execute('token')
   }
 
-  it('gets a script on stdin, and returns its output', async () => {
+  it('the guest agent gets a script on stdin, and returns its output', async () => {
     const output = await execute('{"return":{"pid":7}}', '{"return":{"exited":true,"exitcode":0,"out-data":"b2s="}}')
     expect(output._unsafeUnwrap()).to.equal('ok')
     expect(fs.readFileSync(path.join(folder, 'stdin'), 'utf8')).to.contain(btoa('token'))
     expect(fs.readFileSync(path.join(folder, 'argv'), 'utf8')).not.to.contain(btoa('token'))
   })
 
-  it('tells a failed script from a refused shell and from a malformed answer', async () => {
+  it('a failed script is distinguished from a refused shell and from a malformed reply', async () => {
     const killed = await execute('{"return":{"pid":7}}', '{"return":{"exited":true,"signal":9}}')
     expect(isShellRefused(killed._unsafeUnwrapErr())).to.equal(false)
     const disabled = await execute('error: internal error: Command guest-exec has been disabled')

@@ -48,7 +48,7 @@ describe('limitations of hosts', () => {
     expect(warnings).to.deep.equal(['web, db: no license. Buy one'])
   })
 
-  it('reports a host that cannot be asked as a problem', async () => {
+  it('reports an unreachable host as a problem', async () => {
     const {problems} = await check(() => errAsync(failure('unreachable', 'no route')), [{name: 'web'}])
     expect(problems.map(({error}) => error.kind)).to.deep.equal(['unreachable'])
   })

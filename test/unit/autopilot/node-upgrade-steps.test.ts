@@ -55,7 +55,7 @@ class OneNode implements UpgradingNodes {
   }
 }
 
-describe('an upgrade of a node', () => {
+describe('node upgrade steps', () => {
   let clock: FakeClock
   let node: OneNode
   let state: AutopilotState
@@ -91,7 +91,7 @@ describe('an upgrade of a node', () => {
   }
   const upgrade = (rules = RULES) => resume(plan(rules))
 
-  it('moves its guests away, installs, restarts and brings them back', async () => {
+  it('a node upgrade migrates the guests, installs, reboots and migrates them back', async () => {
     expect(await upgrade()).to.deep.include({node: 'pve1', updates: [libc], restarted: true})
     expect(node.did.filter((one) => !one.startsWith('look'))).to.deep.equal([
       ...['available', 'drain', 'install', 'restart', 'return'],
@@ -113,7 +113,7 @@ describe('an upgrade of a node', () => {
     expect(reported).to.deep.equal(['update_success: 1 update: libc6 2.0; restarted'])
   })
 
-  it('does not restart what need not, and says nothing of what was up to date', async () => {
+  it('a node upgrade reboots only if needed, and omits nodes that were up to date', async () => {
     node.needsRestart = false
     expect(await upgrade()).to.deep.include({restarted: false})
     expect(reported).to.deep.equal(['update_success: 1 update: libc6 2.0'])
@@ -127,7 +127,7 @@ describe('an upgrade of a node', () => {
     expect(reported[1]).to.equal('update_success: up to date; restarted')
   })
 
-  it('waits four hours for tasks before it begins, and 20 minutes for a node that does not answer', async () => {
+  it('a node upgrade waits four hours for running tasks, and 20 minutes for an unreachable node', async () => {
     node.tasks = ['vzdump 100']
     const busy = await upgrade()
     expect(busy).to.include({kind: 'refused'})
@@ -146,7 +146,7 @@ describe('an upgrade of a node', () => {
     expect(clock.now() - begun).to.equal(20 * MINUTE)
   })
 
-  it('stops where something fails, says where the node stands, and goes on from there', async () => {
+  it('a node upgrade stops at a failure, reports the state of the node, and resumes from there', async () => {
     for (const [what, kind, standing] of [
       ['available', 'permission', 'Nothing was changed'],
       ['drain', 'upgrade-stopped', 'Some guests of the node may be on other nodes'],
@@ -167,7 +167,7 @@ describe('an upgrade of a node', () => {
     }
   })
 
-  it('is stopped by people as well', async () => {
+  it('the user can stop a node upgrade', async () => {
     const stop = new AbortController()
     signal = stop.signal
     node.drain = async () => (stop.abort(), ok(undefined))

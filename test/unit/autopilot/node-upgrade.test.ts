@@ -31,7 +31,7 @@ describe('the next step of a node upgrade', () => {
     )
   const restarted = ok({bootId: 'new', needsRestart: false})
 
-  it('is a restart once, and the return of the guests only after it', () => {
+  it('a node reboots once, and its guests return only afterwards', () => {
     expect(next('installed')).to.equal('restart')
     expect(next('restart')).to.equal('restart')
     expect(next('restart', {}, true)).to.equal('pve1 to restart')
@@ -39,7 +39,7 @@ describe('the next step of a node upgrade', () => {
     expect(next('restart', {system: restarted})).to.equal('return')
   })
 
-  it('waits until the node works in its cluster as before', () => {
+  it('the upgrade waits until the node has rejoined its cluster', () => {
     const members = clusterOf(3).members.map((one) => ({...one, online: one.node !== 'pve1'}))
     const wait = (view: Partial<NodeView>) => next('restart', {system: restarted, ...view})
     expect(wait({cluster: ok(clusterOf(3, {members}))})).to.equal('pve1 to join the cluster')
@@ -47,7 +47,7 @@ describe('the next step of a node upgrade', () => {
     expect(wait({activity: {...activity, activeStorages: ['local']}})).to.equal('storages of pve1: nas')
   })
 
-  it('is nothing for a node that is up to date, or has guests again', () => {
+  it('a node that is up to date or has guests again has no next step', () => {
     expect(next('check', {system: restarted})).to.equal('finish')
     expect(next('check', {activity: {...activity, tasks: ['vzdump 100']}})).to.equal('tasks on pve1: vzdump 100')
     expect(next('install', {activity: {...activity, guests: ['db']}})).to.contain('guests were started on pve1')
@@ -58,7 +58,7 @@ describe('the risk of a node upgrade', () => {
   const problem = (cluster: ClusterView, allowQuorumLoss = false) =>
     quorumRisk('pve1', cluster, {allowQuorumLoss})?.message
 
-  it('is a lost quorum, which only two nodes without HA may have', () => {
+  it('losing the quorum is allowed only for two nodes without HA', () => {
     const device = {state: 'Connected', connected: true, votes: 1}
     expect(problem(clusterOf(2))).to.equal('without pve1 the cluster has no quorum: 1 of 2 votes are left')
     expect(problem(clusterOf(2, {device}))).to.equal(undefined)

@@ -6,19 +6,19 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {RULES, upgradeTrials} from '../../helpers/upgrade-trials.js'
 
 describe('upgrades of random clusters', () => {
-  it('never take the quorum away, and end well after power failures', async () => {
+  it('random node upgrades never break the quorum, and complete after power failures', async () => {
     const {refused, stops, wrongs} = await upgradeTrials(40, 1, {deaths: 0, powerFailures: 4})
     expect(wrongs).to.deep.equal([])
     expect([stops > refused, refused > 0]).to.deep.equal([true, true])
   })
 
-  it('end as undisturbed ones do when they are killed', async () => {
+  it('killed node upgrades end like uninterrupted ones', async () => {
     const {kills, wrongs} = await upgradeTrials(20, 1, {deaths: 3, powerFailures: 0})
     expect(wrongs).to.deep.equal([])
     expect(kills).to.be.above(20)
   })
 
-  it('are made by one run at a time, which the others can follow', async () => {
+  it('only one run upgrades nodes at a time, and other runs can follow it', async () => {
     const state = new AutopilotState(await memoryDatabase(), () => 0, process.pid)
     const upgrades = new NodeUpgrades(new StubAutopilot({state}), {} as UpgradingNodes)
     state.lock('first', 'the nodes')

@@ -26,21 +26,21 @@ const UNREAD = [
   'https://enterprise.proxmox.com/debian/pve out of reach (401 Unauthorized)',
 ]
 
-describe('what package managers say', () => {
+describe('package manager output', () => {
   // Ubuntu 22.04 words it like Debian 12, and 24.04 like Debian 13. Debian 11 does not mention what cannot be installed at all.
   for (const [release, left] of [
     ['11', [KEPT[0], KEPT[1], KEPT[3]]],
     ['12', KEPT],
     ['13', KEPT],
   ] as const) {
-    it(`apt in Debian ${release}`, () => {
+    it(`parses apt output from Debian ${release}`, () => {
       expect(read('apt', recorded(`apt-debian-${release}`))).to.have.members([
         ...['extra 1', 'fine 1 > 2', 'half 2 > half-installed', ...left, ...UNREAD],
       ])
     })
   }
 
-  it('apt, when a package lacks what another one needs, and its repaired version', () => {
+  it('parses apt output about a missing dependency and its fixed version', () => {
     const said = (updates: string): string => `== packages\niU  app 2\niF  demo 2\niHR torn 1\n== updates\n${updates}`
     const unmet = `The following packages have unmet dependencies:
  app : Depends: lib (>= 2) but 1 is installed
@@ -54,7 +54,7 @@ E: Unmet dependencies. Try 'apt --fix-broken install' with no packages (or speci
     expect(read('apt', said('Inst demo [2] (3 Debian:13.2/stable [all])\n== end 0'))[0]).to.equal('demo 2 > 3')
   })
 
-  it('apt, about sources that it does not trust or that have no such release', () => {
+  it('parses apt output about untrusted sources and missing releases', () => {
     const lists = `W: GPG error: http://a.example.org stable InRelease: The following signatures couldn't be verified because the public key is not available: NO_PUBKEY 0E98404D386FA1D9
 E: The repository 'http://a.example.org stable InRelease' is not signed.
 E: The repository 'http://b.example.org/debian squeeze Release' does not have a Release file.
@@ -66,13 +66,13 @@ W: Target Packages (main/binary-amd64/Packages) is configured multiple times in 
     ).to.have.members(['http://a.example.org', 'http://b.example.org/debian', 'http://c.example.org'])
   })
 
-  it('apt, without any source', () => {
+  it('parses apt output without any source', () => {
     const said = (lists: string) => `== lists\n${lists}Reading package lists...\n== end 0\n== updates\n== end 0`
     expect(read('apt', said(''))).to.deep.equal(['package sources out of reach (no package source is enabled)'])
     expect(read('apt', said('Hit:1 http://deb.example.org/debian trixie InRelease\n'))).to.deep.equal([])
   })
 
-  it('dnf 4', () => {
+  it('parses dnf 4 output', () => {
     expect(read('dnf', recorded('dnf-4'))).to.deep.equal([
       'newname 2-1.fc41',
       'a-package-with-a-very-long-name-so-that-it-breaks-the-line 1.0.20260101git0123456789abcdef-1.fc41',
@@ -84,14 +84,14 @@ W: Target Packages (main/binary-amd64/Packages) is configured multiple times in 
     ])
   })
 
-  it('dnf 5', () => {
+  it('parses dnf 5 output', () => {
     expect(read('dnf', recorded('dnf-5')).map((one) => one.split(' (')[0])).to.deep.equal([
       ...['systemd-libs 259.5-1.fc44 > 259.6-1.fc44', 'which 2.23-4.fc44 > 2.25-1.fc44'],
       ...['restraint 0.4.4-1.fc39eng kept back', 'dead out of reach'],
     ])
   })
 
-  it('apk', () => {
+  it('parses apk output', () => {
     const output = `== updates
 Installed:                                Available:
 busybox-1.36.1-r2                       < 1.36.1-r5
@@ -102,7 +102,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
     ])
   })
 
-  it('is read quickly, whatever a guest prints', () => {
+  it('hostile package manager output is parsed quickly', () => {
     const long = 200_000
     for (const line of [
       '1-'.repeat(long),
@@ -120,7 +120,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
     expect(readPackages('dnf', `== updates\n${kept}${'\n'.repeat(long)}`).isOk()).to.equal(true)
   })
 
-  it('is never taken for "up to date" when they fail', () => {
+  it('a failed package manager is never reported as up to date', () => {
     for (const [manager, text, problem] of [
       ['apt', '== lists\n== end 0\n== updates\nsh: 1: apt-get: not found\n== end 127', 'sh: 1: apt-get: not found'],
       [
@@ -137,8 +137,8 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
   })
 })
 
-describe('why packages cannot be installed', () => {
-  it('is said by their own scripts, not by those that wait for them', () => {
+describe('the cause of a failed installation', () => {
+  it('the cause comes from the script of the failed package, not from its dependents', () => {
     const log = `Unpacking app (2) over (1) ...
 Setting up demo (2) ...
 mkdir: cannot create directory /x: No space left
@@ -158,7 +158,7 @@ E: Sub-process /usr/bin/dpkg returned an error code (1)`
     expect(readProblem(log)).to.equal('demo: mkdir: cannot create directory /x: No space left')
   })
 
-  it('is said by dpkg or apt otherwise', () => {
+  it('without a failed script, the cause comes from dpkg or apt', () => {
     const log = `Preparing to unpack .../lib_2.deb ...
 dpkg: error processing archive /var/cache/apt/archives/lib_2_all.deb (--unpack):
  new lib package pre-installation script subprocess returned error exit status 1

@@ -50,7 +50,7 @@ describe('plugins', () => {
   const run = async (options?: Record<string, unknown>, timeout?: string) =>
     runPlugin(plugin(options, timeout), REQUEST, new Programs(process.env))
 
-  it('get the request and their options as they are', async () => {
+  it('a plugin receives the request and its options unchanged', async () => {
     write(`cat >"$0.request"; echo '{"warnings": ["old"]}'`)
     const options = {list: [1, {deep: null}], text: 'ü "'}
     expect((await run(options))._unsafeUnwrap()).to.deep.equal({warnings: ['old']})
@@ -58,7 +58,7 @@ describe('plugins', () => {
   })
 
   for (const [what, [script, message]] of Object.entries(MISTAKES)) {
-    it(`fail with a clear message if one ${what}`, async () => {
+    it(`a plugin call fails with a clear message if the plugin ${what}`, async () => {
       const file = write(script)
       const failed = (await run({}, what.startsWith('hangs') ? '1s' : undefined))._unsafeUnwrapErr()
       expect([failed.kind, failed.message]).to.deep.equal(['task-failed', `plugin one: ${message}`])
@@ -69,14 +69,14 @@ describe('plugins', () => {
     })
   }
 
-  it('end although something that they have started keeps their output open', async () => {
+  it('a plugin call ends although a child process keeps its output open', async () => {
     write(`env -i setsid sh -c 'touch "$0"; sleep 30' "$0.away" & while [ ! -e "$0.away" ]; do :; done; echo '{}'`)
     const started = Date.now()
     expect((await run()).isOk()).to.equal(true)
     expect(Date.now() - started).to.be.lessThan(20_000)
   })
 
-  it('cannot give away their secrets in messages', async () => {
+  it('a plugin cannot leak its secrets in messages', async () => {
     write('cat >&2; exit 1')
     const options = {url: 'https://vault.lan', admin: {token: 'correct horse'}, password: 12_345}
     const {message} = (await run(options))._unsafeUnwrapErr()
@@ -85,7 +85,7 @@ describe('plugins', () => {
       .and.to.not.match(/correct|12345/)
   })
 
-  it('are only run if nobody else can change them', async () => {
+  it('a plugin runs only if no other user can change it', async () => {
     const problemOf = (): string => checkPlugins([plugin(), plugin()])._unsafeUnwrapErr().message
     const file = path.join(folder.path, 'plugins.d/one')
     expect(problemOf()).to.equal(`invalid plugin: ${file}: does not exist`)

@@ -32,7 +32,7 @@ describe('probe', () => {
     return (server.address() as AddressInfo).port
   }
 
-  it('http judges the status, the text and the values of an answer', async () => {
+  it('an HTTP check tests the status, the text and the JSON values of a response', async () => {
     const body = {installed: true, data: {state: 'ready'}}
     const port = await listen(
       http.createServer((request, response) => {
@@ -80,7 +80,7 @@ describe('probe', () => {
     expect(await run({...check, verify_ssl: false})).to.equal(undefined)
   })
 
-  it('an answer that is too deep to be written out is a problem like others', async () => {
+  it('a response that is too deeply nested to print is an ordinary failure', async () => {
     const depth = 200_000
     const deep = `{"a": ${'['.repeat(depth)}${']'.repeat(depth)}}`
     const port = await listen(http.createServer((_, response) => response.end(deep)))
@@ -88,14 +88,14 @@ describe('probe', () => {
     expect(await run(check)).to.equal(`127.0.0.1:${port} answers with a: a list`)
   })
 
-  it('a check that throws cannot be carried out, and harms no other', async () => {
+  it('a check that throws is reported as broken, and does not affect other checks', async () => {
     expect(await run({...LIMIT, type: 'command', command: ['true', '\0']})).to.match(/^cannot check: .*null bytes/)
     expect(await run({...LIMIT, type: 'dns', name: 'nas.lan', server: 'router'})).to.equal(
       'cannot check: server must be an IP address, not router',
     )
   })
 
-  it('https looks at the certificate, unless it is told not to', async () => {
+  it('an HTTPS check verifies the certificate unless that is turned off', async () => {
     const port = await listen(https.createServer(await makeCertificate('127.0.0.1'), (_, response) => response.end()))
     const check = (more: Partial<HttpCheck>) =>
       run({...LIMIT, type: 'http', url: `https://127.0.0.1:${port}/`, verify_ssl: false, ...more})
@@ -104,7 +104,7 @@ describe('probe', () => {
     expect(await check({certificate_days: 100_000})).to.match(/has a certificate that expires in \d+ days$/)
   })
 
-  it('tcp connects, and gives up in time where nothing is said', async () => {
+  it('a TCP check connects, and times out if nothing responds', async () => {
     const port = await listen(net.createServer((socket) => close.push(() => socket.destroy())))
     expect(await run({...LIMIT, type: 'tcp', host: '127.0.0.1', port})).to.equal(undefined)
     const silent = await run({type: 'http', url: `http://127.0.0.1:${port}`, timeoutMs: 20})
@@ -115,7 +115,7 @@ describe('probe', () => {
     )
   })
 
-  it('public names are those of /etc/hosts, else those of the DNS', async () => {
+  it('names resolve through /etc/hosts first, and then through DNS', async () => {
     const port = await listen(net.createServer((socket) => socket.end()))
     const resolver = {
       resolve4: async (name: string) => (name === 'dns.example.org' ? ['127.0.0.1'] : Promise.reject(new Error(name))),
@@ -133,7 +133,7 @@ describe('probe', () => {
     ])
   })
 
-  it('dns asks a server for an address', async () => {
+  it('a DNS check queries a server for an address', async () => {
     const server = dgram.createSocket('udp4')
     await new Promise<void>((resolve) => server.bind(0, '127.0.0.1', resolve))
     close.push(() => server.close())
@@ -150,7 +150,7 @@ describe('probe', () => {
     expect(await run({...check, address: '192.0.2.8'})).to.equal('nas.lan has the address 192.0.2.7')
   })
 
-  it('commands succeed, or print what they have to', async () => {
+  it('a command check needs exit code 0 or the expected output', async () => {
     const check = (line: string, more: Partial<CommandCheck> = {}) =>
       run({...LIMIT, type: 'command', command: ['sh', '-c', line, 'nginx'], ...more})
     expect(await check('true')).to.equal(undefined)
@@ -160,7 +160,7 @@ describe('probe', () => {
     expect(await check('exec sleep 60', {timeoutMs: 20})).to.equal('no answer within 0.02 s')
   })
 
-  it('a service is not down because nobody may ask for its state', async () => {
+  it('a service is not reported as down if the login may not read its state', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'probe-'))
     close.push(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
     const own = new Programs({PATH: `${folder}:${process.env['PATH']}`})
@@ -178,7 +178,7 @@ describe('probe', () => {
     expect(await check('backup', '/srv/lock: Permission denied', {outputs: undefined})).to.match(/^backup failed with/)
   })
 
-  it('ends in time although memory is tidied up meanwhile', async () => {
+  it('a check times out even if garbage collection runs meanwhile', async () => {
     const port = await listen(net.createServer((socket) => close.push(() => socket.destroy())))
     setFlagsFromString('--expose-gc')
     const tidying = setInterval(runInNewContext('gc') as () => void, 5)
@@ -188,7 +188,7 @@ describe('probe', () => {
     expect(await probe(check, stoppable)).to.equal('no answer within 0.2 s')
   })
 
-  it('leaves nothing behind of a program that takes too long', async () => {
+  it('a timed-out check leaves no process behind', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'probe-'))
     close.push(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
     const line = `setsid sh -c 'echo $$ >"$0/new"; mv "$0/new" "$0/child"; sleep 600; :' "$0" & sleep 600; :`

@@ -13,7 +13,7 @@ describe('programs', () => {
   beforeEach(() => (folder = new ConfigFolder()))
   afterEach(() => folder.remove())
 
-  it('end at last, and may tidy up before', async () => {
+  it('a stopped program may clean up before it is killed', async () => {
     const run = (script: string) =>
       new Programs(process.env, undefined, false, 300).run({command: 'sh', args: ['-c', script]})
     const tidy = `trap 'echo tidy >"${folder.path}/left"; exit 1' TERM; while :; do sleep 0.05; done`
@@ -37,13 +37,13 @@ describe('programs', () => {
     expect(output).to.equal('own\nINT\n')
   })
 
-  it('get the variables that say where packages are, but no secrets', () => {
+  it('programs inherit the package source variables, but no secrets', () => {
     // Without them, apt would change this computer instead of the folder that was chosen.
     const packages = {APT_CONFIG: '/srv/apt.conf', DPKG_ADMINDIR: '/srv/dpkg'}
     expect(programEnvironment({...packages, HOMELAB_TOKEN: 'x'})).to.deep.equal(packages)
   })
 
-  it('of users fail if one of them does, wherever it is, but not if they find nothing', async () => {
+  it("a user's pipeline fails if any command fails, but not if a search finds nothing", async () => {
     const run = async (line: string) =>
       new Programs(process.env).run({command: 'sh', args: strictShellArguments(`${line}\necho end`, undefined)})
     for (const line of [
@@ -68,7 +68,7 @@ describe('programs', () => {
       ).to.deep.equal(ok('end'))
   })
 
-  describe('that make no progress are ended', () => {
+  describe('stall detection', () => {
     const run = async (stallMs: number, command: string, ...args: string[]) =>
       (await new Programs(process.env).run({command, args, stallMs})).match(
         (text) => text,
@@ -76,16 +76,16 @@ describe('programs', () => {
       )
     const again = (file: string) => `Load(<data/${file}>, 1, 2) returned error, retrying after 1.5s: no route`
 
-    it('when a server has stopped answering', async () => {
+    it('a program is stopped when its server no longer responds', async () => {
       expect(await run(400, 'sleep', '60')).to.equal('unreachable: sleep made no progress')
     })
 
-    it('when they repeat a request', async () => {
+    it('a program is stopped when it only repeats a request', async () => {
       const script = `while :; do echo '${again('a')}' >&2; sleep 0.02; done`
       expect(await run(400, 'sh', '-c', script)).to.equal('unreachable: sh made no progress: no route')
     })
 
-    it('but not when they work', async () => {
+    it('a program that makes progress is not stopped', async () => {
       const script = `let left = 30
         const work = () => {
           require('fs').readFileSync('/bin/sh')
@@ -98,7 +98,7 @@ describe('programs', () => {
     })
   })
 
-  it('on another host end although the connection has ended before them', async () => {
+  it('a remote program is stopped even after its connection has ended', async () => {
     // As with a real ssh, the program is in a session of its own.
     const ssh = `#!/bin/sh\nfor last; do :; done\nexec setsid --wait sh -c "$last"\n`
     fs.writeFileSync(`${folder.path}/ssh`, ssh, {mode: 0o755})
@@ -109,7 +109,7 @@ describe('programs', () => {
     while (!fs.existsSync(`${folder.path}/over`)) await new Promise(setImmediate)
   })
 
-  it('report a node without the forced command of a deployed key as a missing permission', async () => {
+  it('a node without the forced command of a deployed key is reported as a missing permission', async () => {
     const message = 'Can\'t open perl script "/root/.ssh/homelab-gate/autopilot/1.pl": No such file or directory'
     fs.writeFileSync(`${folder.path}/ssh`, `#!/bin/sh\ncat >&2 <<END\n${message}\nEND\nexit 2\n`, {mode: 0o755})
     const programs = new Programs({PATH: `${folder.path}:${process.env['PATH']}`})
@@ -117,7 +117,7 @@ describe('programs', () => {
     expect(ran._unsafeUnwrapErr()).to.include({kind: 'permission'})
   })
 
-  it('on another host start after its greeting, unless that does not end', async () => {
+  it('a remote program starts after the login banner, unless the banner is endless', async () => {
     const programs = new Programs({PATH: `${folder.path}:${process.env['PATH']}`})
     const run = (greeting: string) => {
       fs.writeFileSync(`${folder.path}/ssh`, `#!/bin/sh\n${greeting}\nfor last; do :; done\nexec sh -c "$last"\n`, {
@@ -130,14 +130,14 @@ describe('programs', () => {
   })
 })
 
-describe('the list of an archive', () => {
+describe('the file list of an archive', () => {
   const piece = Buffer.alloc(512)
 
   for (const [when, read] of [
     ['before', 0],
     ['while', 1],
   ] as const)
-    it(`ends although whoever takes the archive has ended ${when} it was read`, async () => {
+    it(`the listing ends if the archive's reader has ended ${when} it was read`, async () => {
       const listing = new TarListing(() => {})
       const pieces = listing.through(Readable.from([piece, piece]))
       for (let count = 0; count < read; count++) await pieces.next()

@@ -42,7 +42,7 @@ const storage = (name: string, node: string, shared = true): NodeStorage => ({
   usedBytes: 1,
 })
 
-describe('an autopilot file that is brought up to date', () => {
+describe('refreshing a config file', () => {
   let folder: string
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-refresh-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
@@ -73,7 +73,7 @@ describe('an autopilot file that is brought up to date', () => {
     return refreshText(text, changes, [], async (one) => (await load(one)).isOk())
   }
 
-  it('keeps every setting that is not about a deleted guest, and all comments', async () => {
+  it('a refresh keeps all comments, and every setting that is not about a deleted guest', async () => {
     let count = 0
     /** Edits by hand. Each returns the text and the comments that it has lost. */
     const edits: Readonly<Record<string, (text: string, dice: number) => string>> = {
@@ -148,12 +148,12 @@ describe('an autopilot file that is brought up to date', () => {
     )
   })
 
-  it('does not get guests that are restored for a test', async () => {
+  it('a refresh does not add test guests', async () => {
     const test = {...guest(99_000, 'test-web'), tags: ['homelab-test', 'run-1']}
     expect((await refresh('services:\n', [guest(100), test])).added).to.deep.equal(['guest-100'])
   })
 
-  it('has what was deleted as comments, unless something else needs it', async () => {
+  it('a refresh comments out deleted guests, unless another setting needs them', async () => {
     const text = [
       'services: # mine',
       '  # the first',

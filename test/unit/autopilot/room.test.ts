@@ -4,7 +4,7 @@ import sinon from 'sinon'
 import {lowSpaceProblem} from '../../../src/autopilot/state/backup-folder.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
-describe('the room in a backup folder', () => {
+describe('free space in a backup folder', () => {
   let folder: ConfigFolder
   beforeEach(() => (folder = new ConfigFolder()))
   afterEach(() => {
@@ -15,7 +15,7 @@ describe('the room in a backup folder', () => {
   const withFree = (bytes: number) =>
     sinon.stub(fs, 'statfsSync').returns({bavail: bytes, blocks: 10_000, bsize: 1} as unknown as fs.StatsFs)
 
-  it('has to suffice for as much as the last backups', () => {
+  it('an archive folder needs as much free space as the last backups used', () => {
     for (const [name, size] of Object.entries({
       'a/1.tar.zst': 900,
       'a/1.json': 100,
@@ -31,7 +31,7 @@ describe('the room in a backup folder', () => {
     expect(lowSpaceProblem(folder.path, newest)).to.contain('almost full')
   })
 
-  it('of a repository has to be a twentieth of its disk', () => {
+  it('a repository needs 5% of its disk to be free', () => {
     withFree(500)
     expect(lowSpaceProblem(folder.path, undefined)).to.equal(undefined)
     sinon.restore()

@@ -5,8 +5,8 @@ import {markOf, runIn} from '../../../src/domain/backup/autopilot-mark.js'
 import {isSchedule, nextScheduled} from '../../../src/domain/time/schedule.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 
-describe('runs of the autopilot', () => {
-  it('leave their id in the notes of a backup', () => {
+describe('autopilot runs', () => {
+  it('a run writes its ID into the notes of a backup', () => {
     const run = newRunId(Date.UTC(2026, 0, 31, 3, 30), () => 0.5)
     expect(run).to.match(/^20260131-033000-[0-9a-z]{4}$/)
     const notes = `web ${markOf(run, 'web')}`
@@ -27,7 +27,7 @@ describe('schedules', () => {
     const seconds = nextScheduled(text, Date.UTC(2026, 0, 31, 12) / 1000, zone)
     return seconds === undefined ? undefined : new Date(seconds * 1000).toISOString().slice(0, 16)
   }
-  it('are cron lines or calendar events', () => {
+  it('a schedule is a cron line or a calendar event', () => {
     expect(next('30 3 * * *')).to.equal('2026-02-01T03:30')
     expect(next('03:30')).to.equal('2026-02-01T03:30')
     expect(next('03:30', 'Europe/Berlin')).to.equal('2026-02-01T02:30')

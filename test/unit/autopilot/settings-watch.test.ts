@@ -10,12 +10,12 @@ import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 
-describe('a changed autopilot file', () => {
+describe('a changed config file', () => {
   let home: ConfigFolder
   beforeEach(() => (home = new ConfigFolder()))
   afterEach(() => home.remove())
 
-  it('is not used if another content of it was approved', async () => {
+  it('a changed config file is not used if different content was approved', async () => {
     const file = path.join(home.path, 'project.yaml')
     const environment = {
       env: {HOMELAB_CONFIG_DIR: home.path},

@@ -29,7 +29,7 @@ const survey: Survey = {
   }),
 }
 
-describe('the storage that backups need', () => {
+describe('the storage needed for backups', () => {
   /** The size of each backup and the data that it added, in MiB, by the number of days ago. */
   let stored: Record<number, readonly [number, number]>
   let destinationFailure: Failure | undefined
@@ -88,12 +88,12 @@ describe('the storage that backups need', () => {
     return [changes, backups.now, backups.full, ...needs.map((bytes) => Math.round((bytes / MIB) * 10) / 10)].join(' ')
   }
 
-  it('is known from the receipts of earlier backups', async () => {
+  it('the estimate uses the receipts of earlier backups', async () => {
     stored = {3: [2, 2], 2: [3, 1], 1: [4, 1]}
     expect(await estimate()).to.equal('backups 3 4 9 14 4 5')
   })
 
-  it('is assumed without backups, also before a folder is configured', async () => {
+  it('the estimate uses assumptions without backups, even before a folder is configured', async () => {
     expect(await estimate()).to.equal('assumed 0 4 4 16 4 4')
     destinationFailure = failure('config-invalid', 'no folder')
     expect(await estimate()).to.equal('assumed 0 4 4 16 4 4')
@@ -101,14 +101,14 @@ describe('the storage that backups need', () => {
     expect(await estimate()).to.equal('no disk')
   })
 
-  it('is known for plugins and virtual machines only from their newest backup', async () => {
+  it('the estimate for plugins and VMs uses only their newest backup', async () => {
     const plugin: ServiceSettings = {...photos, type: 'plugin'}
     expect(await estimate(plugin)).to.equal('photos has no backup yet')
     stored = {1: [8, 8]}
     expect(await estimate(plugin)).to.equal('assumed 1 4 8 32 8 8')
   })
 
-  it('is that of the archives of guests, and half of their disks without any', async () => {
+  it('the estimate for a guest is the size of its archives, or half of its disks without any', async () => {
     const archive = (days: number, sizeMib: number, more: object = {}) => ({
       time: new Date(NOW - days * DAY).toISOString(),
       sizeBytes: sizeMib * MIB,
@@ -126,7 +126,7 @@ describe('the storage that backups need', () => {
     expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
   })
 
-  it('is added up over all services, and compared', async () => {
+  it('the estimates of all services are added up and compared with the free space', async () => {
     const started: string[] = []
     const {recommendation, results, total} = await (
       await estimates()

@@ -129,8 +129,8 @@ function store(
   })
 }
 
-describe('what is left after a loss', () => {
-  it('is right for random arrangements of services, storages, nodes and copies', async () => {
+describe('surviving backups after a loss', () => {
+  it('the survival analysis is correct for random services, storages, nodes and copies', async () => {
     const database = await memoryDatabase()
     for (let seed = 1; seed <= ROUNDS; seed++) {
       database.run('delete from replicas')
@@ -204,7 +204,7 @@ describe('what is left after a loss', () => {
     }
   })
 
-  it('is little if computers are guests of the lost node or storage, or everything is on one server', async () => {
+  it('few backups survive if hosts are guests of the lost node or storage, or everything is on one server', async () => {
     const [own] = os.hostname().split('.')
     const guests = [
       {type: 'lxc', vmid: 100, name: own, node: 'pve1', status: 'running'},
@@ -252,7 +252,7 @@ describe('what is left after a loss', () => {
     expect(await left('pve1', '10.0.0.6')).to.deep.equal([false, undefined])
   })
 
-  it('is the same without this computer as without the node that it is', async () => {
+  it('losing this machine is the same as losing the node that it runs on', async () => {
     const [node = ''] = os.hostname().split('.')
     const guests = [{type: 'qemu', vmid: 101, name: 'db', node, status: 'running'}]
     const pve = new StubPve()
@@ -275,7 +275,7 @@ describe('what is left after a loss', () => {
     }
   })
 
-  it('is nothing if the password of the copies was lost as well, until it is printed', async () => {
+  it('no copy survives the loss of its password until the recovery kit is printed', async () => {
     const repositoryPassword = () => okAsync(new Secret('correct horse'))
     let key = 'old'
     const file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-kit-')), 'rclone.conf')
@@ -305,7 +305,7 @@ describe('what is left after a loss', () => {
     fs.rmSync(path.dirname(file), {recursive: true})
   })
 
-  it('names the places that would be lost as well', async () => {
+  it('the survival analysis names the destinations that would be lost too', async () => {
     const services = [{name: 'photos', type: 'generic', backup: true, paths: ['/srv'], exclude: []}]
     const database = await memoryDatabase()
     const copies = [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}]
@@ -338,7 +338,7 @@ describe('what is left after a loss', () => {
       return (await new Survival(autopilot).after(autopilot.settings.services, lost))._unsafeUnwrap()[0]
     }
 
-    it('counts on a copy on its own disk', async () => {
+    it('a copy on its own disk survives', async () => {
       const autopilot = await withUsbCopy(OTHER_DISK)
       expect(await survivor(autopilot, HOME)).to.include({state: 'ok', place: 'usb'})
       expect(await new Survival(autopilot).assumptions()).to.deep.equal(['usb is elsewhere (office)'])
@@ -349,7 +349,7 @@ describe('what is left after a loss', () => {
       ['the disk of the source', fs.statSync('/proc').dev, ['/proc']],
       ['the disk of the primary destination', PRIMARY_DISK, undefined],
     ] as const) {
-      it(`does not count on a copy on ${disk}`, async () => {
+      it(`a copy on ${disk} does not survive`, async () => {
         const autopilot = await withUsbCopy(device, paths && [...paths])
         for (const lost of [THIS_MACHINE, HOME]) expect(await survivor(autopilot, lost)).to.include({state: 'problem'})
         expect(await new Survival(autopilot).unprotected(autopilot.settings.services)).to.deep.equal([
@@ -358,7 +358,7 @@ describe('what is left after a loss', () => {
       })
     }
 
-    it('counts on a disconnected weekly disk, but not on one that cannot be read', async () => {
+    it('a disconnected weekly disk survives, but an unreadable one does not count', async () => {
       const autopilot = await withUsbCopy(OTHER_DISK, undefined, 'sun 05:00')
       const usb = targetNamed(autopilot, 'photos@usb')
       autopilot.catalog.recordScan(usb, {message: 'not mounted', isOffline: true})
@@ -368,7 +368,7 @@ describe('what is left after a loss', () => {
     })
   })
 
-  it('finds the files that variables name next to them', () => {
+  it('files that variables refer to are found next to the environment file', () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-env-'))
     const [file, text] = [
       path.join(folder, 'cloud.env'),
@@ -385,7 +385,7 @@ describe('what is left after a loss', () => {
     fs.rmSync(folder, {recursive: true})
   })
 
-  it('depends on the server of a mounted folder', () => {
+  it('a mounted folder is lost with its server', () => {
     const mounts = [
       '/dev/sda1 / ext4 rw 0 0',
       'nas.lan:/export/backups /mnt/backups nfs4 rw 0 0',
@@ -398,7 +398,7 @@ describe('what is left after a loss', () => {
     ])
   })
 
-  it('depends on the address of a repository', () => {
+  it('a repository is lost with the host in its address', () => {
     for (const [address, host, isElsewhere] of [
       ['s3:s3.amazonaws.com/bucket', 's3.amazonaws.com', true],
       ['s3:https://minio.lan:9000/lab', 'minio.lan', false],

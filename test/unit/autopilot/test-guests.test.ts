@@ -55,7 +55,7 @@ describe('test guests', () => {
     return {agent, did, guests: new TestGuests(pve, settings, access), pve}
   }
 
-  it('have both tags and a VMID of the range', async () => {
+  it('test guests have both tags and a VMID in the test range', async () => {
     const {guests, pve} = setUp()
     const tags = ['homelab-test', 'run-1']
     const all = [
@@ -68,7 +68,7 @@ describe('test guests', () => {
     expect(found.map(({vmid}) => vmid)).to.deep.equal([900, 909])
   })
 
-  it('that are containers need SSH to one of the nodes, before anything is restored', async () => {
+  it('testing a container requires SSH to a node before anything is restored', async () => {
     const {pve} = setUp()
     const nodes = ['a', 'b'].map((node) => ({node, online: true, ip: node, status: 'online'}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes, storages: [], guests: []} as never))
@@ -86,7 +86,7 @@ describe('test guests', () => {
     expect(await check([])).to.equal('SSH to the nodes is needed to run programs: root@a')
   })
 
-  it('are restored as copies that can be recognised and deleted', async () => {
+  it('test guests are restored as clones that can be recognized and deleted', async () => {
     const {guests, pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
     const made = {name: 'test-db', node: 'a', type: 'qemu', vmid: 900}
@@ -98,7 +98,7 @@ describe('test guests', () => {
     expect(request.settings).to.deep.include({options: {tags: 'homelab-test;run-r1', protection: '0'}})
   })
 
-  it('run while they are restored from a backup server, unless a device of their node would go with them', async () => {
+  it('a test guest uses live restore from a backup server, unless it has a device of its node', async () => {
     for (const [volume, config, live] of [
       ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'net0: virtio,bridge=vmbr0\nscsi0: lvm:vm-200-disk-0', true],
       ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'hostpci0: 01:00', false],
@@ -116,7 +116,7 @@ describe('test guests', () => {
     }
   })
 
-  it('can be judged by their original: its agent, and its units that have failed', async () => {
+  it("a test guest is compared with its original's agent and failed units", async () => {
     const db = {name: 'db', type: 'vm', vmid: 200} as never
     const look = async (status: string, config: object, ping?: string) => {
       const {agent, guests, pve} = setUp([config])
@@ -134,7 +134,7 @@ describe('test guests', () => {
     expect((await look('running', {agent: '1'}, 'agent-not-answering')).silent).to.contain('does not answer')
   })
 
-  it('must answer like an original that answers a ping, but in which no program may be run', async () => {
+  it('a test guest must answer a ping if its original does, even where commands are not allowed', async () => {
     const {agent, guests, pve} = setUp([{agent: '1'}])
     pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status: 'running'} as never)))
     agent.ping.callsFake(() => okAsync({}))
@@ -143,7 +143,7 @@ describe('test guests', () => {
     expect(baseline).to.deep.equal({failedUnits: [], shell: 'untried', isForbidden: true})
   })
 
-  it('without an agent work if their console shows a login, or they keep running', async () => {
+  it('a test guest without an agent passes if its console shows a login or it keeps running', async () => {
     const watch = async (shown: string, status = 'running') => {
       const {guests, pve} = setUp()
       pve.stub(GuestRepository).status.callsFake(() => okAsync(status))
@@ -171,7 +171,7 @@ describe('test guests', () => {
     expect(await watch('', 'stopped')).to.equal('the VM stopped after it was started (0 s)')
   })
 
-  it('name the setting that helps if one cannot be restored', async () => {
+  it('a failed restore of a test guest names the setting that helps', async () => {
     const {guests, pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
     for (const [details, setting] of [
@@ -185,7 +185,7 @@ describe('test guests', () => {
     }
   })
 
-  it('lose devices of their node, and are not started if something else connects them', async () => {
+  it('a test guest loses the devices of its node, and is not started with any other connection', async () => {
     const {did, guests} = setUp([{usb0: 'host=1', cores: 1}, {cores: 1}])
     expect((await guests.isolate(guest(900))).isOk()).to.equal(true)
     expect(did).to.deep.equal(['remove usb0'])
@@ -198,7 +198,7 @@ describe('test guests', () => {
     expect((await kept.guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('locked')
   })
 
-  it('leave nothing behind, but other guests are left alone', async () => {
+  it('deleting a test guest leaves nothing behind, and does not touch other guests', async () => {
     const {did, guests} = setUp()
     for (const vmid of [899, 900, 909, 910]) await guests.deleteRemains('qemu', vmid, 'a')
     expect(did).to.deep.equal(['delete 900', 'delete 909'].map((one) => `${one} and all that belongs to it`))
@@ -234,7 +234,7 @@ describe('test guests', () => {
       expect(nameFor(forged), forged).to.equal('refused')
   })
 
-  it('are not deleted any more when somebody has taken their tags or their VMID', async () => {
+  it('a test guest is not deleted after someone has removed its tags or reused its VMID', async () => {
     const tags = ['homelab-test', 'run-1']
     for (const config of [{}, {tags: 'homelab-test'}, {tags: 'homelab-test;run-2'}]) {
       const {did, guests} = setUp([config])
@@ -250,7 +250,7 @@ describe('test guests', () => {
     expect(did).to.have.length(1)
   })
 
-  it('are asked through their agent, which says why something failed', async () => {
+  it('a test guest is checked through its agent, which reports the cause of a failure', async () => {
     const {agent, guests} = setUp()
     const end = (exitCode: number, stderr = '') =>
       agent.exec.callsFake(() => okAsync({exitCode, stdout: Buffer.from('out'), stderr: Buffer.from(stderr)}) as never)

@@ -71,7 +71,7 @@ describe('update runs', () => {
     configure(COMPOSE)
   })
 
-  it('back up a Compose project first, and hold its lock throughout', async () => {
+  it('an update backs up a Compose project first, and holds its lock throughout', async () => {
     let isLocked = false
     const onPhase = (text: string): void => {
       if (text.includes('install')) isLocked = lab.state.updating().has('db')
@@ -83,7 +83,7 @@ describe('update runs', () => {
     expect(lab.state.checkUnlocked('db').isOk()).to.equal(true)
   })
 
-  it('do not update if the backup fails or lacks data', async () => {
+  it('an update is skipped if the backup fails or lacks data', async () => {
     lab.source().failure = failure('task-failed', 'disk error')
     expect((await update()).text).to.match(/^db was not updated, because its backup failed: .*disk error/)
     lab.source().failure = undefined
@@ -92,7 +92,7 @@ describe('update runs', () => {
     expect(app.version).to.equal(1)
   })
 
-  it('say so when they update without a backup, also in a dry run', async () => {
+  it('an update without a backup prints a warning, also in a dry run', async () => {
     const preview = async () => updatePreviewText((await previewUpdate(lab.autopilot, service))._unsafeUnwrap())
     expect(await preview()).to.contain('would back up the service to')
     configure(COMPOSE, {backup: false})
@@ -101,7 +101,7 @@ describe('update runs', () => {
     expect(backupRuns()).to.deep.equal([])
   })
 
-  it('restore the backup only if the old version fails too', async () => {
+  it('a rollback restores the backup only if the old version fails too', async () => {
     app.crashes = true
     expect([(await update()).kind, restores()]).to.deep.equal(['rolled-back', 0])
     app.migrates = true
@@ -110,7 +110,7 @@ describe('update runs', () => {
     expect(text).to.contain('from just before the update was restored')
   })
 
-  it('complete a restore that was interrupted, without starting another', async () => {
+  it('a resumed update completes an interrupted restore without starting another', async () => {
     Object.assign(app, {crashes: true, migrates: true})
     const runs = new UpdateRuns(lab.autopilot)
     const run = runs.plan([service])
@@ -128,7 +128,7 @@ describe('update runs', () => {
     expect([restores(), isMigrated()]).to.deep.equal([1, false])
   })
 
-  it('restore data in a manual rollback only after confirmation', async () => {
+  it('a manual rollback restores data only after confirmation', async () => {
     app.migrates = true
     await update()
     const rollbacks = new RollbackRuns(lab.autopilot)
@@ -140,7 +140,7 @@ describe('update runs', () => {
     expect(isMigrated()).to.equal(false)
   })
 
-  it('keep their backup for keep_snapshot, without displacing regular backups', async () => {
+  it('an update keeps its backup for keep_snapshot, without displacing regular backups', async () => {
     const nights = await lab.nights(2)
     const {backupRun} = (await update()).value!
     expect(backupRuns()).to.have.members([...nights, backupRun])
@@ -163,7 +163,7 @@ describe('update runs', () => {
     const check = async (): Promise<readonly AvailableUpdate[]> =>
       (await new UpdateRuns(lab.autopilot).check(service))._unsafeUnwrap()
 
-    it('install a version once it is old enough, counting from the first check', async () => {
+    it('a version is installed once it is old enough, counting from the first check', async () => {
       configure(aged)
       const waitingUntil = new Date(lab.clock.now() + 3 * DAY_MS).toISOString()
       await check()
@@ -178,7 +178,7 @@ describe('update runs', () => {
       expect(app.version).to.equal(2)
     })
 
-    it('start the wait again for another version, unless the user overrides it', async () => {
+    it('the waiting time restarts for a new version, unless the user overrides it', async () => {
       configure(aged)
       await check()
       lab.clock.advance(3 * DAY_MS)
@@ -189,7 +189,7 @@ describe('update runs', () => {
       expect(app.version).to.equal(3)
     })
 
-    it('never run a script that cannot list its updates', async () => {
+    it('min_age never runs a script that cannot list its updates', async () => {
       configure({...aged, strategy: 'helper-script'})
       await update()
       lab.clock.advance(4 * DAY_MS)

@@ -98,7 +98,7 @@ describe('updates', () => {
     return results[0]!.ok ? 'ok' : results[0]!.error.kind
   }
 
-  it('are not repeated every night after they were undone, but newer ones are tried', async () => {
+  it('a rolled-back update is not repeated every night, but a newer one is tried', async () => {
     shop.bad.add(2)
     expect([await run(true), await run(true), await run(true)]).to.deep.equal(['rolled-back', 'ok', 'ok'])
     expect(shop.done).to.deep.equal(['install 2', 'back to 1'])
@@ -107,13 +107,13 @@ describe('updates', () => {
     expect(told).to.deep.equal(['rollback_executed', 'update_success'])
   })
 
-  it('are tried again while they are available and nobody has undone them', async () => {
+  it('an update is retried while it is available and was not rolled back', async () => {
     shop.apply = async () => (shop.done.push('install nothing'), ok({warnings: []}))
     expect([await run(true), await run(true)]).to.deep.equal(['ok', 'ok'])
     expect(shop.done).to.have.length(2)
   })
 
-  it('say what is being done', async () => {
+  it('an update reports its current step', async () => {
     const phases: string[] = []
     shop.bad.add(2)
     await new UpdateRuns(autopilot).start([service], {...OPTIONS, onPhase: (text) => void phases.push(text)})
@@ -122,7 +122,7 @@ describe('updates', () => {
     ])
   })
 
-  it('are not repeated after somebody has undone them, unless they are asked for', async () => {
+  it('an update that the user rolled back is repeated only on request', async () => {
     expect(await run(true)).to.equal('ok')
     clock.advance(1000)
     await new RollbackRuns(autopilot).start([service], OPTIONS)
@@ -130,7 +130,7 @@ describe('updates', () => {
     expect([await run(), shop.version]).to.deep.equal(['ok', 2])
   })
 
-  it('are undone once, even if that was interrupted', async () => {
+  it('an update is rolled back once, even if the rollback was interrupted', async () => {
     shop.bad.add(2)
     const [update, rollback] = [new UpdateRuns(autopilot), new RollbackRuns(autopilot)]
     for (const runs of [update, rollback]) {
@@ -152,7 +152,7 @@ describe('updates', () => {
     expect(shop.done).to.deep.equal(['install 2', 'back to 1', 'new orders', 'back to 1', 'new orders'])
   })
 
-  it('are not undone hours later without being asked, because the service has stored much since', async () => {
+  it('an update is not rolled back automatically hours later, because the service has new data by then', async () => {
     const [update, {probe}] = [new UpdateRuns(autopilot), shop]
     const id = update.plan([service])
     await new Promise<void>((resolve) => {
@@ -169,7 +169,7 @@ describe('updates', () => {
     expect(shop.version).to.equal(1)
   })
 
-  it('are reported once while they wait', async () => {
+  it('a pending update is reported once', async () => {
     const runs = new UpdateRuns(autopilot)
     await runs.check(service)
     await runs.check(service)
@@ -179,7 +179,7 @@ describe('updates', () => {
     expect(state.updates().get('shop')).to.have.length(1)
   })
 
-  it('that were interrupted are found by the next run', () => {
+  it('the next run finds an interrupted update', () => {
     const begin = (run: string, progress: object): void => {
       state.addRun(run, 'update', ['shop'])
       state.startStep(run, 'shop')
@@ -192,7 +192,7 @@ describe('updates', () => {
     expect(found()).to.deep.equal([])
   })
 
-  describe('that are not simply available', () => {
+  describe('held-back and unreadable updates', () => {
     const find = (...found: readonly AvailableUpdate[]): void => {
       shop.available = async () => ok(found) as never
     }
@@ -203,7 +203,7 @@ describe('updates', () => {
     }
     const kept = {name: 'lib', available: '2', state: 'kept back', reason: 'app would be removed'} as const
 
-    it('are told once if they are kept back, and the service is not called up to date', async () => {
+    it('a held-back update is reported once, and the service is not reported as up to date', async () => {
       find(kept, {name: 'db', state: 'on hold'})
       const text = 'shop: nothing installed\n  warning: lib 2 is kept back: app would be removed'
       expect([await start(), await start(), told]).to.deep.equal([text, text, ['update_available']])
@@ -211,7 +211,7 @@ describe('updates', () => {
       expect([await start(), told.length]).to.deep.equal(['shop: up to date', 1])
     })
 
-    it('may be missing if a package source cannot be read', async () => {
+    it('an unreadable package source is reported as possibly missing updates', async () => {
       const away = {name: 'http://deb.example.org', state: 'out of reach', reason: 'Connection refused'} as const
       find(away)
       const text = 'cannot check for all updates: cannot read http://deb.example.org: Connection refused'
@@ -223,14 +223,14 @@ describe('updates', () => {
       expect(await start()).to.match(/^shop: 1 update: shop 2\n/)
     })
 
-    it('are installed if packages have to be repaired, and only what was installed is reported', async () => {
+    it('an update repairs broken packages, and reports only the installed ones', async () => {
       find({name: 'db', state: 'half-installed'}, {name: 'web', available: '2'}, kept)
       shop.apply = async () => ok({warnings: [], updates: [{name: 'db'}]}) as never
       expect(await start()).to.match(/^shop: 1 update: db\n/)
     })
   })
 
-  it('are tried until the service has worked three times in a row, for five minutes', async () => {
+  it('an updated service must pass three consecutive checks within five minutes', async () => {
     const results = [false, true, true, false, true, true, true]
     let probes = 0
     // The first look is that before the update.
@@ -246,7 +246,7 @@ describe('updates', () => {
     expect(clock.slept).to.have.length(61 + 2)
   })
 
-  it('leave what worked if installing failed, and say how to undo it', async () => {
+  it('a failed installation keeps a working service, and explains how to roll back', async () => {
     shop.apply = async () => err(failure('task-failed', 'disk full')) as never
     const [first] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
     expect(first).to.have.nested.property(
@@ -260,7 +260,7 @@ describe('updates', () => {
     expect(second).to.have.nested.property('error.hint', 'To try again: homelab autopilot update shop')
   })
 
-  it('are reported with their names, warnings and problems', async () => {
+  it('an update reports the package names, warnings and problems', async () => {
     const texts: string[] = []
     autopilot.with(Outbox, {queue: ({body: text}: Alert) => void texts.push(text)})
     const many = Array.from({length: 11}, (_, at) => ({name: `p${at}`, ...(at === 0 && {available: '2'})}))
@@ -283,7 +283,7 @@ describe('updates', () => {
     expect(texts[2]).to.contain('has no snapshot of an update')
   })
 
-  it('are reported as broken when they cannot be undone', async () => {
+  it('a service is reported as broken if its update cannot be rolled back', async () => {
     shop.bad.add(2)
     shop.rollBack = async () => err(failure('locked', 'the guest is locked')) as never
     expect(await run()).to.equal('rollback-failed')
@@ -292,7 +292,7 @@ describe('updates', () => {
     expect(told).to.deep.equal(['update_failed', 'update_failed'])
   })
 
-  it('forget the state from before after a day', async () => {
+  it('the rollback point is deleted after a day', async () => {
     await run()
     const [kept] = shop.kept
     clock.advance(kept!.time - clock.now())
@@ -302,7 +302,7 @@ describe('updates', () => {
     expect(shop.kept).to.deep.equal([])
   })
 
-  it('forget the state from before also if no more updates are installed', async () => {
+  it('the rollback point is deleted even if no further updates are installed', async () => {
     await run()
     const [kept] = shop.kept
     clock.advance(kept!.time + 86_400_000 - clock.now())
@@ -313,7 +313,7 @@ describe('updates', () => {
     expect(shop.kept).to.deep.equal([])
   })
 
-  it('need a service that works', async () => {
+  it('an update requires a healthy service', async () => {
     const checks = {name: 'shop', dependsOn: [], checks: []}
     autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})
     const [refused] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results

@@ -27,7 +27,7 @@ describe('addresses in a list', () => {
     return notes
   }
 
-  it('say why some are missing, and name three guests at most', async () => {
+  it('a list explains missing addresses, and names at most three guests', async () => {
     const first = 'g1 (its guest agent is not enabled)'
     const three = `${first}, g2 (its guest agent does not respond), g3 (it is busy)`
     expect(await noted(1)).to.deep.equal([])

@@ -6,7 +6,7 @@ import {selfSigned} from '../../helpers/certificate.js'
 import {httpsServer} from '../../helpers/https-server.js'
 
 describe('the certificate of a backup server', () => {
-  it('is shown, and used only if somebody confirms it', async () => {
+  it("a backup server's certificate is shown, and used only after confirmation", async () => {
     const certificate = await selfSigned('127.0.0.1')
     const server = await httpsServer(certificate, () => {})
     const shown: string[] = []

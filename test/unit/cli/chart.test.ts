@@ -30,7 +30,7 @@ describe('charts', () => {
     else process.env['TZ'] = TZ
   })
 
-  it('have their scale beside them and one time axis below', () => {
+  it('charts have a scale beside them and one time axis below', () => {
     const points = history(...Array.from({length: 40}, (_, i) => i / 100))
     const lines = figureLines([cpu(), cpu({label: 'Memory', now: undefined, max: 1})], points, style)
     expect(lines).to.have.length(3)
@@ -40,7 +40,7 @@ describe('charts', () => {
     expect(lines[2]).to.have.length(13 + 40)
   })
 
-  it('are as wide as there is room, with as many times as fit below', () => {
+  it('charts fill the available width, with as many time labels as fit', () => {
     const lines = (width: number) =>
       figureLines([cpu({label: 'Memory', now: '1 GiB of 2'})], history(...Array.from({length: 120}, (_, i) => i)), {
         ascii: true,
@@ -60,21 +60,21 @@ describe('charts', () => {
     expect(lines(20)).to.deep.equal(['Memory  1 GiB of 2', `  [16]  ${scale}`, '  12:00      13:59'])
   })
 
-  it('of nothing have a heading that says so', () => {
+  it('an empty chart says so in its heading', () => {
     expect(compareCharts([[]], cpu(), style)).to.deep.equal({heading: 'CPU, no data', charts: ['']})
   })
 
-  it('stand below their value on a narrow terminal', () => {
+  it('charts appear below their value on a narrow terminal', () => {
     const lines = figureLines([cpu({now: '3.2 GiB of 8 GiB (40%)'})], history(0, 1), {ascii: true, width: 40})
     expect(lines).to.deep.equal(['CPU  3.2 GiB of 8 GiB (40%)', '  _#  0 to 100%', '  12:00'])
   })
 
-  it('are missing without a history, and so are figures without any value', () => {
+  it('charts without history and figures without values are omitted', () => {
     expect(figureLines([cpu(), cpu({label: 'Disk', now: undefined})], undefined, style)).to.deep.equal(['CPU  50%'])
     expect(figureLines([cpu()], history(undefined, undefined), style)[0]).to.match(/no data$/)
   })
 
-  it('of several things have one scale, and a gap where one has no data', () => {
+  it('charts of several series share a scale, and have gaps for missing data', () => {
     const {charts, heading} = compareCharts([history(0.5, 0.5, 0.5), history(undefined, 1, 1)], cpu(), {
       ascii: true,
       width: 24,
@@ -83,12 +83,12 @@ describe('charts', () => {
     expect(charts).to.deep.equal(['---', ' ##'])
   })
 
-  it('name days where hours say nothing', () => {
+  it('long charts label days instead of hours', () => {
     expect(timeLabel(['2026-01-01T00:00:00Z', '2026-01-02T00:00:00Z'])('2026-01-01T13:05:00Z')).to.equal('13:05')
     expect(timeLabel(['2026-01-01T00:00:00Z', '2026-01-08T00:00:00Z'])('2026-01-05T13:05:00Z')).to.equal('Jan 5')
   })
 
-  it('are lines with gaps in an SVG file, and names are text there', () => {
+  it('SVG charts draw lines with gaps, and escape names', () => {
     const thing = {
       name: '<script>',
       figures: [cpu() as Figure<never>] as never,
@@ -102,7 +102,7 @@ describe('charts', () => {
     expect(svg).to.contain('>100%</text>').and.to.contain('>12:04</text>')
   })
 
-  it('of two guests look as they did; to change it: RECORD=1', () => {
+  it('the chart of two guests matches the recording (update it with RECORD=1)', () => {
     const memory = cpu({label: 'Memory', max: 2, format: String, then: (point) => (point.cpu ?? 0) * 1.5})
     const [figures, others] = [[cpu(), memory], [cpu()]] as unknown as Figure[][]
     const things = Array.from({length: 8}, (_, i) => ({

@@ -20,10 +20,10 @@ const lines = (overview: object): string[] =>
     .split('\n')
     .map((line) => line.replaceAll(/ {2,}/g, '  ').trim())
 
-describe('the state of a cluster, for people', () => {
+describe('the cluster status table', () => {
   const heading = 'NODE  STATUS  VERSION  LOAD  CPU  MEMORY USED  MEMORY  UPTIME  STORAGE'
 
-  it('is that of its nodes, and what else belongs to it', () => {
+  it('the cluster status shows the nodes and the other cluster components', () => {
     const storages = [
       {storage: 'nas', usedBytes: 1, totalBytes: 4},
       {storage: 'new', usedBytes: 0, totalBytes: 0},
@@ -55,7 +55,7 @@ describe('the state of a cluster, for people', () => {
     ])
   })
 
-  it('has no more than what is known', () => {
+  it('the cluster status omits unknown values', () => {
     const quorumDevice = {state: 'Connect failed', connected: false, votes: 2}
     const found = lines({standalone: false, quorate: false, nodes: [], quorumDevice, ha: {services: []}, remarks: []})
     expect(found[0]).to.equal('cluster : NO QUORUM, changes are not possible')

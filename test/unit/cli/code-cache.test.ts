@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import {CodeCache} from '../../../src/cli/process/code-cache.js'
 
-describe('the cache of compiled code', () => {
+describe('the compile cache', () => {
   let home: string
   let folder: string
   let program: string
@@ -27,7 +27,7 @@ describe('the cache of compiled code', () => {
 
   afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
-  it('is there for the next start', () => {
+  it('the compile cache is used by the next start', () => {
     expect(run(1)).to.equal(1)
     expect(run(2)).to.equal(1)
   })
@@ -42,13 +42,13 @@ describe('the cache of compiled code', () => {
     }
   })
 
-  it('is for its owner alone, and leaves nothing half-written', () => {
+  it('the compile cache is private, and written atomically', () => {
     run(1)
     expect(fs.statSync(folder).mode & 0o777).to.equal(0o700)
     expect(fs.readdirSync(folder)).to.deep.equal([`digest-${process.version}-${process.arch}`])
   })
 
-  it('is neither read nor written in a folder that others may write to', () => {
+  it('the compile cache is not used in a folder that others can write to', () => {
     run(1)
     fs.chmodSync(folder, 0o770)
     const [file = ''] = fs.readdirSync(folder)
@@ -58,7 +58,7 @@ describe('the cache of compiled code', () => {
     expect(fs.readFileSync(path.join(folder, file)).equals(before)).to.equal(true)
   })
 
-  it('is written anew when V8 does not take it', () => {
+  it('the compile cache is rewritten if V8 rejects it', () => {
     run(1)
     const file = path.join(folder, fs.readdirSync(folder)[0] ?? '')
     fs.writeFileSync(file, 'damaged')
@@ -66,7 +66,7 @@ describe('the cache of compiled code', () => {
     expect(run(3)).to.equal(2)
   })
 
-  it('drops what is older than a week', () => {
+  it('the compile cache drops entries older than a week', () => {
     run(1)
     const old = path.join(folder, 'of-an-earlier-version')
     fs.mkdirSync(path.join(old, 'code'), {recursive: true})
@@ -78,7 +78,7 @@ describe('the cache of compiled code', () => {
     expect(fs.readdirSync(folder)).to.have.lengthOf(2).and.not.include('of-an-earlier-version')
   })
 
-  it('is done without where there can be no folder', () => {
+  it('the program runs without the compile cache if its folder cannot be created', () => {
     fs.writeFileSync(path.join(home, 'cache'), '')
     expect(run(1)).to.equal(1)
     expect(run(2, new CodeCache('relative'))).to.equal(2)

@@ -153,7 +153,7 @@ describe('completion in a shell', () => {
     expect(runs()).to.deep.equal(['proxmox api get /cluster/resources --json --no-input --quiet --context lab'])
   })
 
-  it('lists them anew when they are old, and offers none where that fails', () => {
+  it('completion refreshes old names, and offers none if that fails', () => {
     const line = ['zsh', 'proxmox', 'vm', 'show', '']
     printed(...line)
     const [file = ''] = fs.readdirSync(folder())

@@ -50,19 +50,19 @@ describe('waiting for a task', () => {
     return {interruption, said, wait}
   }
 
-  it('takes half an hour at most, or what the flags say', () => {
+  it('a task wait times out after 30 minutes, or as the flags specify', () => {
     expect(options({}).wait).to.include({deadline: 1_801_000}).and.not.to.have.property('pollIntervalMs')
     expect(options({timeout: 0, 'poll-interval': 5}).wait).to.include({deadline: 1000, pollIntervalMs: 5})
   })
 
-  it('shows how far the task is to people only', () => {
+  it('task progress is shown only in human output', () => {
     const {said, wait} = options({}, true)
     wait.onStep?.({text: 'copy', fraction: 0.5})
     expect(said).to.deep.equal(['copy 0.5'])
     expect(options({}).wait.onStep).to.equal(undefined)
   })
 
-  it('knows which task is running when it is interrupted', () => {
+  it('an interruption names the running task', () => {
     const {interruption, wait} = options({})
     wait.onTask?.(undefined)
     wait.onTask?.('UPID:a:')

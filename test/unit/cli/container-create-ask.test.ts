@@ -9,8 +9,8 @@ const around: InputEnvironment = {context: {defaults: {}, nodes: {}}, waitFor: [
 const request = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
   containerRequest({name: 'web', template: 'debian-12', ...ask}, {...around, ...more})
 
-describe('what a command line and a file say of a container', () => {
-  it('replaces a source, NICs in full and the root disk of the file as a whole', () => {
+describe('container settings from flags and files', () => {
+  it('flags replace the source, the NICs and the root disk of a file entirely', () => {
     const file: ContainerOptions = {
       template: 'a',
       linked: true,
@@ -41,7 +41,7 @@ describe('what a command line and a file say of a container', () => {
     expect(mergeContainerOptions({cores: undefined}, file)).to.deep.equal(file)
   })
 
-  it('tells files, images and names apart', () => {
+  it('distinguishes files, images and names', () => {
     const source = (ask: ContainerOptions) =>
       containerRequest({name: 'web', ...ask}, around)
         .map((one) => one.source)
@@ -54,7 +54,7 @@ describe('what a command line and a file say of a container', () => {
     expect(source({oci: 'docker://docker.io/nginx:1'})).to.deep.equal({kind: 'oci', reference: 'docker.io/nginx:1'})
   })
 
-  it('describes one NIC in short, or any number in full', () => {
+  it('accepts shorthand flags for one NIC, or full descriptions for several', () => {
     const short = request({ip: '192.0.2.5/24', gateway: '192.0.2.1', vlan: '20', firewall: true})._unsafeUnwrap()
     expect(Object.fromEntries(short.setup.net)).to.deep.equal({
       ip: '192.0.2.5/24',
@@ -77,7 +77,7 @@ describe('what a command line and a file say of a container', () => {
       expect(request({nets, ip: 'dhcp'})._unsafeUnwrapErr().message).to.contain('describe the same NIC')
   })
 
-  it('names what is wrong', () => {
+  it('names the invalid container setting', () => {
     const wrong = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
       request(ask, more)._unsafeUnwrapErr().message
     expect(wrong({oci: 'a:1'})).to.contain('cannot combine a template')

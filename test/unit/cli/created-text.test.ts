@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {createdText, placementLines} from '../../../src/cli/create/created-text.js'
 import type {CreatedGuest, GuestSource} from '../../../src/services/create/report.js'
 
-describe('what people read of a new guest', () => {
+describe('the output for a new guest', () => {
   const guest = (source: GuestSource, more: object = {}) =>
     createdText({
       vmid: 104,
@@ -15,7 +15,7 @@ describe('what people read of a new guest', () => {
       ...more,
     } as CreatedGuest)
 
-  it('is where it came from, whether it runs, and how long that took', () => {
+  it('the output names the source, the power state and the duration', () => {
     const template = {kind: 'template', vmid: 9000, node: 'pve1'} as GuestSource
     expect(guest(template)).to.equal('web (VM 104) on pve1 created from 9000 in 3s')
     expect(guest({...template, name: 'debian'} as GuestSource, {status: 'running'})).to.equal(

@@ -76,10 +76,10 @@ const one = (questions: readonly Question[], key: string) =>
 const choicesOf = async (question: Question, answers: Answers = {}): Promise<readonly Choice[]> =>
   (await question.choices?.(answers)) ?? []
 
-describe('the questions about a new guest', () => {
+describe('the prompts for a new guest', () => {
   const all = creationQuestions(around(), false)
 
-  it('begin with the node, the best one first with its reason, and say why others cannot be chosen', async () => {
+  it('the prompts start with the node, list the best one first, and explain unavailable ones', async () => {
     const [best, ...nodes] = await choicesOf(one(all, '--node'))
     expect(best).to.include({value: '', text: 'Best node: pve2', details: 'most free memory among 2 eligible nodes'})
     expect(nodes.map(({obstacle, value}) => [value, obstacle])).to.deep.equal([
@@ -90,13 +90,13 @@ describe('the questions about a new guest', () => {
     expect(nodes[0]?.text).to.equal('pve1  12 GiB free, CPU 25%')
   })
 
-  it('skip the node on a single server', () => {
+  it('the node prompt is skipped on a standalone node', () => {
     const {resources} = around()
     const single = creationQuestions(around({resources: {...resources, nodes: [node('pve1', 1)]}}), true)
     expect(keysFor(single, {}).slice(0, 3)).to.deep.equal(['--vmid', '?source', '--cores'])
   })
 
-  it('ask only for what the source leaves open', () => {
+  it('the prompts ask only for settings that the source lacks', () => {
     const common = ['--cores', '--memory', '--disk-size', '--storage']
     const start = ['--node', 'name', '--vmid', '?source']
     expect(keysFor(all, {'?source': ['template'], template: ['debian']})).to.deep.equal([
@@ -134,14 +134,14 @@ describe('the questions about a new guest', () => {
     expect(keysFor(all, {...image, '--ip': ['dhcp']})).to.not.include('--gateway')
   })
 
-  it('refuse names that exist or that no guest can have', () => {
+  it('the name prompt rejects taken and invalid names', () => {
     const {check} = one(all, 'name')
     expect(check?.('web', {})).to.match(/^web \(VM 100\) on pve1 already exists$/)
     expect(check?.('a b', {})).to.contain('not a valid guest name')
     expect(check?.('db', {})).to.equal(undefined)
   })
 
-  it('offer the next free VMID, from the range of the node if it has one', () => {
+  it("the VMID prompt offers the next free VMID, from the node's range if it has one", () => {
     const {check, usual} = one(all, '--vmid')
     expect(usual?.({})).to.equal('102')
     expect(check?.('100', {})).to.equal('web (VM 100) has this VMID')
@@ -153,7 +153,7 @@ describe('the questions about a new guest', () => {
     expect(keysFor(creationQuestions(around({nextVmid: undefined}), true), {})).to.not.include('--vmid')
   })
 
-  it('list each ISO image once, where the chosen node has it, and take Windows from its name', async () => {
+  it('the ISO prompt lists each image of the chosen node once, and detects Windows by name', async () => {
     const isos = async (answers: Answers) => (await choicesOf(one(all, '--iso'), answers)).map(({text}) => text)
     expect(await isos({'--node': ['pve2']})).to.deep.equal(['debian.iso'])
     expect(await isos({})).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso'])
@@ -169,7 +169,7 @@ describe('the questions about a new guest', () => {
     expect(one(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) => ask(windows).endsWith('on pve1?'))
   })
 
-  it('leave nobody locked out: without an SSH key there is a password', () => {
+  it('the prompts require a password if there is no SSH key', () => {
     const container = creationQuestions(around({type: 'lxc'}), true)
     const asks = (answers: Answers, questions = container) => one(questions, '--password-stdin').follows?.(answers)
     expect(asks({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
@@ -198,7 +198,7 @@ describe('the questions about a new guest', () => {
       expect(bad.map((text) => check?.(text, {}))).to.deep.equal(bad.map(() => message))
     })
 
-  it('describe what there is to choose from', async () => {
+  it('the prompts describe their choices', async () => {
     const details = async (key: string) => (await choicesOf(one(all, key))).map(({details, text}) => [text, details])
     expect((await details('--node')).slice(1)).to.deep.equal([
       ['pve1  12 GiB free, CPU 25%', 'online, memory 12 GiB of 32 GiB free, 4 CPUs, 2 guests'],
@@ -218,7 +218,7 @@ describe('the questions about a new guest', () => {
     expect(await sources(bare)).to.include({obstacle: 'no templates found'})
   })
 
-  it('suggest what the template has, else the defaults of the node and the context', () => {
+  it("the prompts suggest the template's values, or else the defaults of the node and the context", () => {
     const usual = (key: string, answers: Answers) => one(all, key).usual?.(answers)
     expect(['--cores', '--memory', '--disk-size'].map((key) => usual(key, {template: ['debian']}))).to.deep.equal([
       '3',
@@ -229,7 +229,7 @@ describe('the questions about a new guest', () => {
     expect([usual('--bridge', {}), usual('--bridge', {'--node': ['pve1']})]).to.deep.equal(['vmbr0', 'vmbr9'])
   })
 
-  it('offer the storages of the node, the unsuitable ones last with the reason', async () => {
+  it("the storage prompt lists the node's storages, with unsuitable ones last and the reason", async () => {
     const storages = async (answers: Answers) =>
       (await choicesOf(one(all, '--storage'), answers)).map(({obstacle, value}) => [value, obstacle])
     expect(await storages({})).to.deep.equal([
@@ -247,7 +247,7 @@ describe('the questions about a new guest', () => {
     ])
   })
 
-  it('download the template of a container that is on no storage yet', async () => {
+  it('the prompts download a container template that is on no storage yet', async () => {
     const container = creationQuestions(around({type: 'lxc'}), true)
     const values = (await choicesOf(one(container, 'template'))).map(({text}) => text)
     expect(values).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso', 'alpine.tar.xz (download)'])
@@ -256,7 +256,7 @@ describe('the questions about a new guest', () => {
     expect(download.follows?.({template: ['local:iso/debian.iso']})).to.deep.equal([])
   })
 
-  it('can be kept as defaults of the node, where there are any and a file for them', async () => {
+  it('the answers can be saved as node defaults if there is a config file', async () => {
     const answers = {'--node': ['pve1'], '--cores': ['8'], '--memory': ['4GiB'], '--storage': ['fast'], name: ['db']}
     expect(savedDefaults(answers)).to.deep.equal({cores: 8, memory: '4GiB', storage: 'fast'})
     const ends = async (questions: readonly Question[], given: Answers) =>

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import {editText} from '../../../src/cli/process/editor.js'
 import type {Runtime} from '../../../src/cli/process/runtime.js'
 
-describe('a text in an editor', () => {
+describe('editing text in an editor', () => {
   const edit = (env: Record<string, string>, [stdin, stderr] = [false, false]) =>
     editText('cores: 2\n', 'db.yaml', {
       env: {PATH: '/usr/bin:/bin', ...env},
@@ -12,7 +12,7 @@ describe('a text in an editor', () => {
       stderr: {isTTY: stderr},
     } as unknown as Runtime)
 
-  it('is what was saved, in a file that nobody else can read', async () => {
+  it('the editor returns the saved text, from a private file', async () => {
     const {discard, file, text} = (await edit({VISUAL: 'sed -i s/2/3/', EDITOR: 'false'}))._unsafeUnwrap()
     expect(text).to.equal('cores: 3\n')
     expect(fs.statSync(file).mode & 0o077).to.equal(0)
@@ -29,11 +29,11 @@ describe('a text in an editor', () => {
     ['', 'cannot open an editor: not a terminal'],
   ]
   for (const [editor, message] of failures)
-    it(`is not changed with ${editor || 'none'}`, async () => {
+    it(`the text is unchanged with ${editor || 'none'}`, async () => {
       expect((await edit({EDITOR: editor}))._unsafeUnwrapErr().message).to.equal(message)
     })
 
-  it('needs a terminal for both keys and pictures without an editor of its own', async () => {
+  it('the default editor needs a terminal on stdin and stdout', async () => {
     for (const terminal of [[true, false] as const, [false, true] as const])
       expect((await edit({}, [...terminal]))._unsafeUnwrapErr().kind).to.equal('usage')
   })

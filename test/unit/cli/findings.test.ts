@@ -17,7 +17,7 @@ describe('findings', () => {
       .split('\n')
       .map((line) => line.replaceAll(/ +/g, ' '))
 
-  it('without a fix are one line if they say the same', () => {
+  it('identical findings without a fix share one line', () => {
     const others = [finding('x', {message: 'old'}), finding('y', {severity: 'info'}), finding('z', {fix: 'run'})]
     const same = ['a', 'b', 'c', 'd', 'e'].map((subject) => finding(subject))
     expect(text([...same, ...others])).to.deep.equal([
@@ -27,7 +27,7 @@ describe('findings', () => {
     expect(text(same.slice(0, 4))[0]).to.equal('warning a, b, c, d: no backup')
   })
 
-  it('name a fix once, and say how many are not shown', () => {
+  it('findings name a fix once, and count those that are not shown', () => {
     const fixed = ['a', 'b', 'c', 'd'].map((subject) => finding(subject, {severity: 'error', fix: 'repair'}))
     expect(text(fixed, 2)).to.deep.equal([
       ...['error a: no backup', ' repair', 'error b: no backup', ' 2 more: homelab doctor --check backups'],
@@ -35,14 +35,14 @@ describe('findings', () => {
     ])
   })
 
-  it('have their evidence on the same line where it fits', () => {
+  it('a finding has its evidence on the same line if it fits', () => {
     const known = [finding('a', {evidence: 'searched nas'})]
     expect(text(known, 9, 44)[0]).to.equal('warning a: no backup (searched nas)')
     expect(text(known, 9, 35).slice(0, 2)).to.deep.equal(['warning a: no backup', ' searched nas'])
     expect(text([])).to.deep.equal(['no problems found'])
   })
 
-  it('say how to log in again if that is what is missing', () => {
+  it('a finding about the login explains how to log in again', () => {
     const fixes = (['authentication', 'certificate-changed', 'unreachable'] as const).map((kind) =>
       disconnected('https://pve1:8006', failure(kind, 'no', kind === 'unreachable' ? {hint: 'Look'} : {})),
     )

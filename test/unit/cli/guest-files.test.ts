@@ -13,7 +13,7 @@ const docs = (name: string) => fs.readFileSync(new URL(`../../../docs/${name}`, 
 const specs = {vm: vmSpec, lxc: containerSpec}
 const schemaOf = (noun: string) => z.fromJSONSchema(JSON.parse(docs(`${noun}.schema.json`)) as never)
 
-describe('the documentation of files that describe guests', () => {
+describe('the documentation of guest files', () => {
   it('shows examples that the schemas and the reader accept', async () => {
     const examples = [...docs('reference/guest-files.md').matchAll(/^```yaml\n(# (vm|lxc): .*?)^```$/gms)]
     expect(examples.map(([, , noun]) => noun)).to.deep.equal(['vm', 'lxc'])
@@ -26,7 +26,7 @@ describe('the documentation of files that describe guests', () => {
     }
   })
 
-  it('has schemas that tell what is wrong', () => {
+  it('the guest file schemas reject invalid files', () => {
     for (const noun of ['vm', 'lxc']) {
       const schema = schemaOf(noun)
       expect(schema.safeParse([{name: 'web', template: 9000, onBoot: 'yes', cores: 2}]).success).to.equal(true)

@@ -22,7 +22,7 @@ const schema = z.strictObject({
   cloudInit: z.optional(z.strictObject({user: specField.text, sshKeys: specField.list})),
 })
 
-describe('a file that describes a guest', () => {
+describe('guest files', () => {
   let folder: string
 
   beforeEach(() => {
@@ -37,7 +37,7 @@ describe('a file that describes a guest', () => {
   }
   const read = (text: string, name?: string) => readAll(text, name).map(({values: [only]}) => only!)
 
-  it('is YAML, with sizes in the units of Proxmox VE or in their own', async () => {
+  it('a guest file is YAML, with sizes in Proxmox VE units or explicit units', async () => {
     const spec = await read(
       'name: web\nmemory: 2048\ndiskSize: 40\ntags: prod\ndisks: ["local-lvm:8GiB,ssd"]\ncloudInit: {user: ops}\n',
     )
@@ -56,13 +56,13 @@ describe('a file that describes a guest', () => {
     expect((await read('memory: 1.5GiB'))._unsafeUnwrap().memory).to.equal(1.5 * 2 ** 30)
   })
 
-  it('may come from Windows', async () => {
+  it('a guest file may have Windows line endings', async () => {
     fs.writeFileSync(path.join(folder, 'web.yaml'), '\uFEFFname: web\r\ndescription: Grüße\r\n', 'utf16le')
     const spec = await readGuestSpecs('web.yaml', schema, {...processRuntime(), cwd: folder})
     expect(spec._unsafeUnwrap().values[0]).to.deep.equal({name: 'web', description: 'Grüße'})
   })
 
-  it('takes the usual ways of writing a value', async () => {
+  it('a guest file accepts the common spellings of values', async () => {
     const spec = await read(
       'template: 9000\nonBoot: yes\nstart: Off\ncores: "2"\nname: 007\ntags: [1.10, &a web]\npool: *a\ncloudInit: {<<: {user: ops}}\n',
     )
@@ -78,7 +78,7 @@ describe('a file that describes a guest', () => {
     })
   })
 
-  it('describes one guest, a list of them, or one in each document', async () => {
+  it('a guest file describes one guest, a list, or one guest per document', async () => {
     const names = async (text: string) => {
       const {several, values} = (await readAll(text))._unsafeUnwrap()
       return {several, names: values.map(({name}) => name)}
@@ -89,7 +89,7 @@ describe('a file that describes a guest', () => {
     expect(await names('- name: a')).to.deep.equal({several: true, names: ['a']})
   })
 
-  it('names the place of what is wrong in one of several', async () => {
+  it('an error in one of several guests names its position', async () => {
     const documents = (await readAll('name: a\n---\nnaem: b\n---\ncores: x\n'))._unsafeUnwrapErr()
     expect(documents.message.split('\n').slice(1)).to.deep.equal([
       'web.yaml:3:1: naem: is not a known key (did you mean name?)',
@@ -102,7 +102,7 @@ describe('a file that describes a guest', () => {
     ])
   })
 
-  it('is JSON too, and comes from stdin', async () => {
+  it('a guest file may be JSON, and may come from stdin', async () => {
     expect((await read('{"name": "web", "start": true}', 'web.json'))._unsafeUnwrap()).to.deep.equal({
       name: 'web',
       start: true,
@@ -112,7 +112,7 @@ describe('a file that describes a guest', () => {
     expect(spec._unsafeUnwrap().values[0]).to.deep.equal({name: 'db'})
   })
 
-  it('names file, line, column, key and remedy of all that is wrong', async () => {
+  it('every error in a guest file names the file, line, column, key and fix', async () => {
     const failed = (await read('name: web\nmemroy: 4GiB\ncores: two\ncloudInit:\n  usr: ops\n'))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('usage')
     expect(failed.message.split('\n').slice(1)).to.deep.equal([
@@ -122,13 +122,13 @@ describe('a file that describes a guest', () => {
     ])
   })
 
-  it('says what a size looks like', async () => {
+  it('an invalid size explains the expected format', async () => {
     const failed = (await read('diskSize: big'))._unsafeUnwrapErr()
     expect(failed.message).to.equal('invalid description of the guest: web.yaml:1:1: diskSize: is not valid')
     expect(failed.hint).to.equal('write GiB as a number, or a size like 40GiB')
   })
 
-  it('is a usage error where there is none, or where it is no YAML', async () => {
+  it('a missing or malformed guest file is a usage error', async () => {
     const runtime = {...processRuntime(), cwd: folder}
     expect((await readGuestSpecs('none.yaml', schema, runtime))._unsafeUnwrapErr()).to.deep.include({
       kind: 'usage',

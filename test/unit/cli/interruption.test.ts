@@ -4,7 +4,7 @@ import {Interruption} from '../../../src/cli/terminal/interruption.js'
 import {failure} from '../../../src/domain/failure.js'
 
 describe('an interruption', () => {
-  it('says what a service has done by then, and which tasks are running', () => {
+  it('an interruption reports the completed steps and the running tasks', () => {
     const interruption = new Interruption()
     interruption.stop('terminated')
     interruption.stop('interrupted')
@@ -31,7 +31,7 @@ describe('an interruption', () => {
     expect(interruption.withRunning(failure('locked', 'busy'))).to.deep.equal(failure('locked', 'busy'))
   })
 
-  it('cuts off neither requests nor work once that has begun what must not be cut off', async () => {
+  it('an interruption aborts nothing once a critical section has begun', async () => {
     const clock = sinon.useFakeTimers()
     try {
       for (const isCritical of [false, true]) {

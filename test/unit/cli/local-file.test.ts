@@ -8,7 +8,7 @@ import {localSink, localSource} from '../../../src/cli/process/local-file.js'
 import type {Runtime} from '../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
-describe('files of this machine', () => {
+describe('local files', () => {
   let folder: ConfigFolder
   let printed: string
   let runtime: Runtime
@@ -35,14 +35,14 @@ describe('files of this machine', () => {
   }
   const names = () => fs.readdirSync(folder.path).sort()
 
-  it('are read by name, and stdin as -', async () => {
+  it('local files are read by name, and stdin as -', async () => {
     folder.write('a/b.txt', 'text')
     expect(await read('a/b.txt')).to.deep.equal(['b.txt', 'text'])
     expect(await read('-')).to.deep.equal([undefined, 'typed'])
     expect([await read('a'), await read('none')]).to.deep.equal(['usage', 'not-found'])
   })
 
-  it('are replaced at once when all is there, and keep their mode', async () => {
+  it('a local file is replaced atomically, and keeps its mode', async () => {
     const old = folder.write('old', 'old', 0o640)
     const {path: to, sink} = (await localSink(runtime, 'old', 'x'))._unsafeUnwrap()
     await sink.write(Buffer.from('new '))
@@ -53,7 +53,7 @@ describe('files of this machine', () => {
     expect(names()).to.deep.equal(['old'])
   })
 
-  it('are left as they were when something fails', async () => {
+  it('a local file is unchanged after a failure', async () => {
     folder.write('old', 'old')
     const {sink} = (await localSink(runtime, 'old', 'x'))._unsafeUnwrap()
     await sink.write(Buffer.from('new'))
@@ -61,7 +61,7 @@ describe('files of this machine', () => {
     expect([names(), folder.read('old')]).to.deep.equal([['old'], 'old'])
   })
 
-  it('are called like the source in a folder', async () => {
+  it('a file that is written to a folder gets the name of its source', async () => {
     fs.mkdirSync(path.join(folder.path, 'to'))
     folder.write('to/source', 'old', 0o600)
     const {path: to, sink} = (await localSink(runtime, 'to', 'source'))._unsafeUnwrap()
@@ -70,7 +70,7 @@ describe('files of this machine', () => {
     expect([to, folder.read('to/source')]).to.deep.equal([path.join(folder.path, 'to/source'), 'new'])
   })
 
-  it('are pipes too, and stdout is -', async () => {
+  it('pipes can be written to, and stdout is -', async () => {
     // Not a device of this machine: a fault would replace it.
     const pipe = path.join(folder.path, 'pipe')
     execFileSync('mkfifo', [pipe])

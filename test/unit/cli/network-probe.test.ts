@@ -22,7 +22,7 @@ describe('networkProbe', () => {
     await Promise.all(close.splice(0).map((end) => end()))
   })
 
-  it('tells a port that accepts connections from one that refuses them', async () => {
+  it('distinguishes an open port from a closed one', async () => {
     const server = net.createServer((socket) => socket.destroy())
     const port = await serve(server, close)
     expect(await networkProbe.tcp('127.0.0.1', port, LIMITS)).to.deep.equal({
@@ -36,7 +36,7 @@ describe('networkProbe', () => {
     })
   })
 
-  it('takes an answer below 400 as good', async () => {
+  it('an HTTP status below 400 counts as success', async () => {
     const server = http.createServer((request, response) => {
       response.writeHead(Number(request.url?.slice(1)), {connection: 'close'})
       response.end()
@@ -63,7 +63,7 @@ describe('networkProbe', () => {
     expect(checked.seen).to.match(/fails \(\w+\)/)
   })
 
-  it('gives up after its time, and at once on Ctrl-C', async () => {
+  it('a probe ends after its timeout, and at once on Ctrl-C', async () => {
     const sockets: net.Socket[] = []
     const server = net.createServer((socket) => sockets.push(socket))
     const url = `http://127.0.0.1:${await serve(server, close)}/`

@@ -68,7 +68,7 @@ describe('columns', () => {
     expect(failed.hint).to.include('did you mean name?').and.to.include('placement.node')
   })
 
-  it('takes headings and beginnings of names, and lists the fields where several fit', () => {
+  it('columns match headings and name prefixes, and an ambiguous name lists the candidates', () => {
     const guests = ['cpus', 'netInBytes', 'netOutBytes', 'uptimeSeconds'].map((key) => ({key}))
     const all = [
       ...guests,
@@ -93,7 +93,7 @@ describe('columns', () => {
     expect(selectColumns(all, [''])._unsafeUnwrapErr().message).to.include('unknown column')
   })
 
-  it('sorts by a field, naturally, and leaves the given rows alone', () => {
+  it('sorts naturally by a field, without changing the input', () => {
     expect(
       sortRows(rows, columns, 'name')
         ._unsafeUnwrap()
@@ -107,7 +107,7 @@ describe('columns', () => {
     expect(rows[0]?.vmid).to.equal(101)
   })
 
-  it('keeps what is missing last in both directions', () => {
+  it('missing values sort last in both directions', () => {
     for (const sort of ['memoryBytes', 'memoryBytes:desc']) {
       expect(
         sortRows(rows, columns, sort)
@@ -130,7 +130,7 @@ describe('tables', () => {
     )
   })
 
-  it('prints nothing at all for no rows', () => {
+  it('an empty table prints nothing', () => {
     expect(renderTable([], columns, {header: true})).to.equal('')
   })
 
@@ -152,7 +152,7 @@ describe('tables', () => {
     expect(text).to.equal(`${'x'.repeat(22)}…  short\n`)
   })
 
-  it('leaves out UPIDs first, then columns from the right, but never what people look for', () => {
+  it('a narrow table drops UPIDs first, then columns from the right, but never essential ones', () => {
     const upid = 'UPID:pve1:000003EF:0AD0F581:6B26D8C1:vzdump:100:root@pam:'
     const row = {status: 'running', startedAt: '2026-01-31T12:00:05Z', cpus: 4, upid, user: 'root@pam', bytes: 12_345}
     const columns = [
@@ -174,7 +174,7 @@ describe('tables', () => {
     expect(headers(10)).to.deep.equal(['STATUS', 'STARTED AT'])
   })
 
-  it('keeps both ends of a volume name, and a column for it where it is what the line is about', () => {
+  it('a narrow table keeps both ends of a volume name, and its column if it identifies the row', () => {
     const volume = 'local:backup/vzdump-qemu-100-2026_12_19-22_21_56.vma.zst'
     const columns = [{key: 'volume', isId: true}, {key: 'format'}, {key: 'size'}]
     const table = (maxWidth: number) =>
@@ -183,7 +183,7 @@ describe('tables', () => {
     expect(table(30)).to.equal('local:backup/v…2_21_56.vma.zst\n')
   })
 
-  it('cuts neither figures nor what another command takes, and nothing where that is not enough', () => {
+  it('a narrow table never truncates numbers or identifiers', () => {
     const row = {id: 'UPID:pve1:0001', note: 'a somewhat longer remark', bytes: '1234567 KiB'}
     const columns = [{key: 'id', whole: true}, {key: 'note'}, {key: 'bytes', align: 'right'}] as const
     const table = (maxWidth: number) => renderTable([row], columns, {header: false, maxWidth, mayDrop: false})
@@ -191,13 +191,13 @@ describe('tables', () => {
     expect(table(30)).to.equal('UPID:pve1:0001  a somewhat longer remark  1234567 KiB\n')
   })
 
-  it('shows control characters instead of obeying them', () => {
+  it('tables escape control characters', () => {
     expect(renderTable([{a: '\u001B[31mred\u001B[0m'}], [{key: 'a'}], {header: false})).to.equal(
       '\\x1b[31mred\\x1b[0m\n',
     )
   })
 
-  it('prints one thing as fields, without those it does not have', () => {
+  it('prints one object as fields, without the missing ones', () => {
     expect(renderFields(rows[1] as Row, columns)).to.equal('VMID  9000\nName  web2\n')
   })
 })
@@ -222,7 +222,7 @@ describe('text width', () => {
   it('makes line ends visible', () => expect(printable('a\nb\tc')).to.equal('a\\nb c'))
 })
 
-describe('texts of servers and guests', () => {
+describe('untrusted text from servers and guests', () => {
   // Title, clear screen, C1, right-to-left override, isolate, zero width, tag character, line separator.
   const hostile = 'a\u001B]0;T\u0007\u001B[2J\r\u009B31m\u202Eb\u2066\u200B\u{E0041}\u2028c'
   const acts =
@@ -230,7 +230,7 @@ describe('texts of servers and guests', () => {
   const value = [{name: hostile, note: `${hostile}\n${hostile}`, [hostile]: 1}]
 
   for (const format of ['table', 'csv', 'name', 'json', 'yaml'] as const) {
-    it(`neither act nor hide as ${format}`, async () => {
+    it(`untrusted text is escaped in ${format} output`, async () => {
       const text = (await render(value, {}, {format, header: true}))._unsafeUnwrap()
       expect(text.replaceAll('\r\n', '\n')).not.to.match(acts)
       if (format === 'json') expect(JSON.parse(text)).to.deep.equal(value)
@@ -238,14 +238,14 @@ describe('texts of servers and guests', () => {
     })
   }
 
-  it('neither act nor hide in sentences, and from jq on a terminal; a script gets them as they are', async () => {
+  it('untrusted text is escaped in sentences and in jq output on a terminal, but not for scripts', async () => {
     expect((await render({}, {text: hostile}, {format: 'table', header: true}))._unsafeUnwrap()).not.to.match(acts)
     const filter = {format: 'json', header: true, jq: '.[0].name'} as const
     expect((await render(value, {}, {...filter, terminalWidth: 80}))._unsafeUnwrap()).not.to.match(acts)
     expect((await render(value, {}, filter))._unsafeUnwrap()).to.equal(`${hostile}\n`)
   })
 
-  it('neither act nor hide in errors, warnings, progress and questions', async () => {
+  it('untrusted text is escaped in errors, warnings, progress and prompts', async () => {
     const written: string[] = []
     const stream = {isTTY: false, write: (text: Uint8Array | string) => void written.push(String(text))}
     const runtime = {env: {}, stderr: stream, stdout: stream} as unknown as Runtime
@@ -261,7 +261,7 @@ describe('texts of servers and guests', () => {
     expect(written.join('')).not.to.match(acts)
   })
 
-  it('neither act nor hide in the spinner and the questions of a terminal', async () => {
+  it('untrusted text is escaped in the spinner and in terminal prompts', async () => {
     const stderr = {isTTY: true, columns: 80, write: (text: string) => process.stderr.write(text)}
     const runtime = {env: {TERM: 'xterm'}, stderr, stdin: {isTTY: true}} as unknown as Runtime
     const shown = await captureOutput(
@@ -287,7 +287,7 @@ describe('texts of servers and guests', () => {
     expect(shown.stderr).not.to.match(/\u001B\]0|\u009B|\u202E|\u200B/)
   })
 
-  it('are read in linear time, whatever they consist of', async () => {
+  it('untrusted text is processed in linear time', async () => {
     const blanks = `a${' '.repeat(100_000)}b`
     const started = process.cpuUsage().user
     await reportFailure(failure('not-found', blanks, {hint: blanks}), {env: {}, stderr: {write() {}}} as never, false)
@@ -317,7 +317,7 @@ describe('csv', () => {
 })
 
 describe('human formats', () => {
-  it('prints bytes, uptime, shares and times', () => {
+  it('formats bytes, uptime, percentages and times', () => {
     expect(asBytes(2 ** 31)).to.equal('2 GiB')
     expect(asUptime(273_600)).to.equal('3d 4h')
     expect([0, 0.004, 0.254, 1].map((value) => asPercent(value))).to.deep.equal(['0%', '0.4%', '25%', '100%'])
@@ -328,7 +328,7 @@ describe('human formats', () => {
     expect(asTime('soon')).to.equal('soon')
   })
 
-  it('prints times as the clocks here show them', () => {
+  it('formats times in the local time zone', () => {
     const {TZ} = process.env
     try {
       process.env['TZ'] = 'Asia/Tokyo'
@@ -355,14 +355,14 @@ describe('rendering', () => {
     expect(await text('name')).to.equal('')
   })
 
-  it('prints names, or what comes nearest', async () => {
+  it('-o name prints names, or the closest identifier', async () => {
     const text = (
       await render([{vmid: 1, name: 'web'}, {vmid: 2}, {upid: 'UPID:x'}], {}, options({format: 'name'}))
     )._unsafeUnwrap()
     expect(text).to.equal('web\n2\nUPID:x\n')
   })
 
-  it('takes the table from the rows and the JSON from the whole', async () => {
+  it('the table uses the rows, and JSON uses the complete result', async () => {
     const value = {results: [{target: 'web', ok: true}], summary: {ok: 1, failed: 0}}
     const view = {columns: [{key: 'target'}], rows: value.results}
     expect((await render(value, view, options({format: 'table'})))._unsafeUnwrap()).to.equal('TARGET\nweb\n')
@@ -400,7 +400,7 @@ describe('jq', () => {
     })
   }
 
-  it('can be ended when a program takes for ever', async () => {
+  it('an endless jq program can be interrupted', async () => {
     const stop = new AbortController()
     const running = runJq(input, 'def f: f; f', stop.signal)
     stop.abort()

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {placementTable} from '../../../src/cli/node/placement-table.js'
 
 describe('the table of a placement', () => {
-  it('shows the points of each part that counts, and why the others are out', () => {
+  it('the placement table shows each score component, and why other nodes were rejected', () => {
     const parts = [{part: 'memory', value: 0.9, weight: 100, points: 90.04}] as const
     const lines = placementTable(
       [{node: 'pve1', score: 90.04, parts, freeMemoryAfterBytes: 2 ** 30, guestCount: 2}],

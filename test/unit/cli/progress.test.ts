@@ -37,7 +37,7 @@ describe('progress', () => {
     return written.join('')
   }
 
-  it('prints notes alone where nobody watches', () => {
+  it('progress prints only notes without a terminal', () => {
     expect(everything(false, false, {isTTY: false})).to.equal('on pve1\n')
   })
 
@@ -73,7 +73,7 @@ describe('progress on a terminal', () => {
     return written.join('')
   }
 
-  it('leaves a line for what has ended, and nothing of what was stopped', () => {
+  it('progress leaves a line for finished steps, and none for stopped ones', () => {
     expect(left((progress) => (progress.start('clone'), progress.succeed()))).to.equal('✔ clone\n')
     expect(left((progress) => (progress.update('clone', 0.459), progress.fail()))).to.equal('✖ clone 45%\n')
     expect(left((progress) => (progress.start('clone'), progress.succeed('cloned')))).to.equal('✔ cloned\n')
@@ -82,8 +82,8 @@ describe('progress on a terminal', () => {
   })
 })
 
-describe('questions', () => {
-  it('are usage errors that name the flag where nobody can be asked', async () => {
+describe('prompts', () => {
+  it('a prompt without a terminal is a usage error that names the flag', async () => {
     const {runtime} = fakeRuntime({isTTY: false})
     const prompt = createPrompt(runtime, {noInput: false, signal: new AbortController().signal})
     expect(prompt.possible).to.equal(false)
@@ -97,7 +97,7 @@ describe('questions', () => {
     }
   })
 
-  it('are not asked under --no-input, terminal or not', async () => {
+  it('--no-input disables prompts, even on a terminal', async () => {
     const {runtime} = fakeRuntime({isTTY: true, columns: 80})
     const prompt = createPrompt(runtime, {noInput: true, signal: new AbortController().signal})
     const failed = (await prompt.confirm('Delete web?', '--yes'))._unsafeUnwrapErr()

@@ -17,8 +17,8 @@ async function withStreams(streams: Partial<Record<Name, object>>, run: () => Pr
   }
 }
 
-describe('the streams of a console', () => {
-  it('take every key as it is while a terminal is raw, and reset it afterwards', async () => {
+describe('console streams', () => {
+  it('a raw terminal passes every key unchanged, and is reset afterwards', async () => {
     const modes: boolean[] = []
     const keyboard = Object.assign(new PassThrough(), {isTTY: true, setRawMode: (on: boolean) => void modes.push(on)})
     const screen = Object.assign(new PassThrough(), {isTTY: true})
@@ -35,7 +35,7 @@ describe('the streams of a console', () => {
     expect(String(screen.read())).to.match(/^\u001B\[\?25h/)
   })
 
-  it('leave a pipe as it is', async () => {
+  it('a pipe is not switched to raw mode', async () => {
     const screen = new PassThrough()
     await withStreams({stdin: new PassThrough(), stdout: screen}, () => {
       const streams = processStreams()
@@ -45,7 +45,7 @@ describe('the streams of a console', () => {
     expect(screen.read()).to.equal(null)
   })
 
-  it('bring the next piece once the last one is dealt with, and then the end', async () => {
+  it('input is delivered one chunk at a time, followed by its end', async () => {
     // Node 24 ignores pause() on a destroyed stream.
     const input = new PassThrough({autoDestroy: false})
     await withStreams({stdin: input}, async () => {
@@ -74,7 +74,7 @@ describe('the streams of a console', () => {
     })
   })
 
-  it('wait for a screen that is behind', async () => {
+  it('output waits for a slow terminal', async () => {
     const screen = new PassThrough({highWaterMark: 2})
     await withStreams({stdout: screen}, async () => {
       const streams = processStreams()
@@ -86,7 +86,7 @@ describe('the streams of a console', () => {
     })
   })
 
-  it('know the size of the screen, wherever it is', async () => {
+  it('the terminal size is read from any stream that has one', async () => {
     const screen = (columns: number, rows: number) => Object.assign(new PassThrough(), {isTTY: true, columns, rows})
     const pipe = new PassThrough()
     const [wide, narrow] = [screen(120, 40), screen(80, 24)]

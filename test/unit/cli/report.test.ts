@@ -21,7 +21,7 @@ describe('a failure', () => {
     return written.replaceAll('\u001B', '^')
   }
 
-  it('is a line, followed by the task, its log and what helps', async () => {
+  it('a failure prints one line, followed by the task, its log and the hint', async () => {
     expect(await report({})).to.equal(
       `warning: late
 error: no backup:
@@ -34,7 +34,7 @@ hint: free some space, then try again
     )
   })
 
-  it('is marked in colour', async () => {
+  it('a failure is highlighted in colour', async () => {
     expect(await report({FORCE_COLOR: '1'})).to.equal(
       `^[1m^[33mwarning:^[39m^[22m late
 ^[1m^[31merror:^[39m^[22m no backup:
@@ -48,7 +48,7 @@ hint: free some space, then try again
   })
 })
 
-describe('what became of several targets', () => {
+describe('results for several targets', () => {
   const ok = (target: string): TargetResult<object> => ({target, ok: true, value: {size: 1}})
   const failed = (target: string, kind: 'not-found' | 'refused'): TargetResult<object> => ({
     target,
@@ -66,7 +66,7 @@ describe('what became of several targets', () => {
   for (const [what, done, requested, code] of cases)
     it(`ends with ${code} after ${what}`, () => expect(exitCodeOfResults(done, requested)).to.equal(code))
 
-  it('is counted, also what was not started', () => {
+  it('the summary counts all targets, including those that were not started', () => {
     const done = [ok('a'), failed('b', 'refused')]
     expect(resultsOf(done, 2).summary).to.deep.equal({ok: 1, failed: 1})
     expect(resultsOf(done, 5)).to.deep.equal({
@@ -78,7 +78,7 @@ describe('what became of several targets', () => {
     })
   })
 
-  it('has the task or the privilege that is missing, but no other hint', () => {
+  it("a target's failure includes its task or missing privilege, but no other hint", () => {
     const text = (extras: object) => failedText({target: 'a', error: failure('permission', 'it failed', extras)})
     expect(text({hint: 'try again'})).to.equal('a: it failed')
     expect(text({upid: UPID})).to.equal(`a: it failed\n  task: ${UPID}`)

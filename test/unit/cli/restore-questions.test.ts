@@ -21,16 +21,16 @@ const BACKUPS = [
   backup('gone', '2025-01-01T00:00:00Z'),
 ]
 
-describe('the questions about a restore', () => {
+describe('the restore prompts', () => {
   const questions = restoreQuestions(BACKUPS, undefined, false)
   const one = (key: string) => questions.find((question) => question.key === key)
   const choices = async (key: string, answers: Answers = {}) => (await one(key)?.choices?.(answers)) ?? []
 
-  it('offer the newest backup first', async () => {
+  it('the restore prompts offer the newest backup first', async () => {
     expect((await choices('backup')).map(({value}) => value)).to.deep.equal(['new', 'old', 'gone'])
   })
 
-  it('go back in place only where the guest still exists, and stop it first', async () => {
+  it('the prompts offer a restore in place only if the guest exists, and stop it first', async () => {
     const obstacles = async (volume: string) =>
       (await choices('?way', {backup: [volume]})).map(({obstacle}) => obstacle)
     expect(await obstacles('new')).to.deep.equal([undefined, undefined])
@@ -41,7 +41,7 @@ describe('the questions about a restore', () => {
     }
   })
 
-  it('ask for another name only for a copy, and only what was not typed', () => {
+  it('the prompts ask for a new name only for a clone, and skip given flags', () => {
     expect([one('--as')?.when?.({'?way': ['copy']}), one('--as')?.when?.({'?way': ['in-place']})]).to.deep.equal([
       true,
       false,

@@ -14,7 +14,7 @@ describe('colours', () => {
     [true, {FORCE_COLOR: 'false'}, false],
   ]
   for (const [isTTY, env, wanted] of cases)
-    it(`are ${wanted ? '' : 'not '}there ${isTTY ? 'at a terminal' : 'in a pipe'} with ${JSON.stringify(env)}`, () => {
+    it(`colours are ${wanted ? '' : 'not '}used ${isTTY ? 'at a terminal' : 'in a pipe'} with ${JSON.stringify(env)}`, () => {
       expect(wantsColor({isTTY} as OutputStream, env)).to.equal(wanted)
     })
 })

@@ -18,7 +18,7 @@ describe('a second factor', () => {
       [undefined, ['totp'], undefined],
     ]
   for (const [typed, kinds, answer] of cases)
-    it(`is ${answer ?? 'missing'} after "${typed ?? 'Ctrl+C'}" for ${kinds.join(' and ')}`, async () => {
+    it(`the second factor is ${answer ?? 'missing'} after "${typed ?? 'Ctrl+C'}" for ${kinds.join(' and ')}`, async () => {
       const text = () => (typed === undefined ? errAsync(failure('interrupted', 'cancelled')) : okAsync(typed))
       const given = await askSecondFactor({possible: true, text} as unknown as Prompt)({
         attempt: 1,
@@ -28,7 +28,7 @@ describe('a second factor', () => {
       expect(given && `${given.kind} ${given.code}`).to.equal(answer)
     })
 
-  it('says what is asked for, and that a code was wrong', async () => {
+  it('the prompt names the expected factor, and reports a wrong code', async () => {
     const asked: string[] = []
     const text = (question: string) => {
       asked.push(question)

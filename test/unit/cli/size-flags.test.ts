@@ -10,7 +10,7 @@ describe('a size on the command line', () => {
     return {...values, json: undefined}
   }
 
-  it('is MiB for memory and GiB for disks where it names no unit', async () => {
+  it('a size without a unit is MiB for memory and GiB for disks', async () => {
     expect(await read('--memory', '2048', '--disk', '40', '--file', '12')).to.include({
       memory: 2 ** 31,
       disk: 40 * 2 ** 30,
@@ -18,7 +18,7 @@ describe('a size on the command line', () => {
     })
   })
 
-  it('is KiB for a bandwidth, as in Proxmox VE, and 0 is no limit', async () => {
+  it('a bandwidth without a unit is KiB, as in Proxmox VE, and 0 means no limit', async () => {
     for (const [text, kibibytes] of [
       ['51200', 51_200],
       ['50MiB', 51_200],

@@ -19,7 +19,7 @@ const found = (running: boolean) =>
   }) as unknown as GuestSnapshots
 
 describe('the snapshots of a guest', () => {
-  it('are a tree that ends where the guest is now', () => {
+  it("the snapshot tree ends with the guest's current state", () => {
     expect(snapshotTree(found(true), false).split('\n')).to.deep.equal([
       'db (VM 100) on pve1',
       '└─ first          before the update …',
@@ -34,7 +34,7 @@ describe('the snapshots of a guest', () => {
     ])
   })
 
-  it('are a table with the first line of what was written about them', () => {
+  it('the snapshot table shows the first line of each description', () => {
     const columns = snapshotColumns.slice(2, 9)
     expect(renderTable(snapshotRows(found(true)), columns, {header: false}).split('\n')).to.deep.equal([
       'first    -       -            -       before the update …',

@@ -5,7 +5,7 @@ import {isAsciiOnly, resample, sparkline} from '../../../src/cli/output/sparklin
 const GAP = undefined
 
 describe('sparkline', () => {
-  it('shows the greatest as a full bar and zero as the lowest', () => {
+  it('a sparkline draws the maximum as a full bar, and zero as the lowest', () => {
     expect(sparkline([0, 1, 2, 4, 8], {width: 10, ascii: false})).to.equal('▁▁▂▄█')
     expect(sparkline([0, 1, 2, 4, 8], {width: 10, ascii: true})).to.equal('__.-#')
     expect(sparkline([0, 0], {width: 10, ascii: false})).to.equal('▁▁')
@@ -15,13 +15,13 @@ describe('sparkline', () => {
     expect(sparkline([25, 50, 100, 120], {width: 10, ascii: false, max: 100})).to.equal('▂▄██')
   })
 
-  it('has a gap where nothing was measured, which is no zero', () => {
+  it('a sparkline draws missing samples as gaps, not as zero', () => {
     expect(sparkline([GAP, 0, GAP, 4], {width: 10, ascii: false})).to.equal(' ▁ █')
     expect(sparkline([GAP, GAP], {width: 10, ascii: true})).to.equal('  ')
     expect(sparkline([], {width: 10, ascii: true})).to.equal('')
   })
 
-  it('fits any number of values into the width, and none gets lost', () => {
+  it('a sparkline fits any number of values into its width', () => {
     for (const count of [70, 336, 1440]) {
       for (const width of [8, 33, 60]) {
         const values = Array.from({length: count}, () => 1)
@@ -35,11 +35,11 @@ describe('sparkline', () => {
     expect(resample([1, 2, 3], 0)).to.deep.equal([])
   })
 
-  it('takes the mean of what was measured, and a gap only where nothing was', () => {
+  it('a sparkline averages the available samples, and has a gap only without any', () => {
     expect(resample([1, 3, GAP, 5, GAP, GAP], 3)).to.deep.equal([2, 5, GAP])
   })
 
-  it('keeps to ASCII on dumb terminals and where the locale is not UTF-8', () => {
+  it('a sparkline uses ASCII on dumb terminals and without a UTF-8 locale', () => {
     expect(isAsciiOnly({LANG: 'de_DE.UTF-8'})).to.equal(false)
     expect(isAsciiOnly({LANG: 'C.utf8', TERM: 'xterm'})).to.equal(false)
     expect(isAsciiOnly({LANG: 'C.UTF-8', TERM: 'dumb'})).to.equal(true)

@@ -28,24 +28,24 @@ describe('SSH keys for a guest', () => {
 
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
-  it('are undefined when no source is named', async () => {
+  it('no SSH keys are returned without a source', async () => {
     expect((await readSshKeys({}, runtime({}), signal))._unsafeUnwrap()).to.equal(undefined)
   })
 
-  it('come from files of Windows too', async () => {
+  it('SSH key files may have Windows line endings', async () => {
     fs.writeFileSync(path.join(folder, 'id.pub'), `\uFEFF${KEY}\r\n`, 'utf16le')
     const keys = await readSshKeys({files: [path.join(folder, 'id.pub')]}, runtime({}), signal)
     expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
   })
 
-  it('come from files, the home folder and stdin, each once', async () => {
+  it('SSH keys are read from files, the home folder and stdin, without duplicates', async () => {
     fs.writeFileSync(path.join(folder, 'id.pub'), `${KEY}\n`)
     const files = [path.join(folder, 'id.pub'), '~/id.pub', '-']
     const keys = await readSshKeys({files}, runtime({HOME: folder}, `${OTHER}\n`), signal)
     expect(keys._unsafeUnwrap()).to.deep.equal([KEY, OTHER])
   })
 
-  it('come from the agent, which is asked for public keys only', async () => {
+  it('SSH keys are read from the agent, which is asked only for public keys', async () => {
     const keys = await readSshKeys({agent: true}, script(`[ "$*" = -L ] && echo "${KEY}"`), signal)
     expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
   })
@@ -55,7 +55,7 @@ describe('SSH keys for a guest', () => {
     ['does not answer', 'exit 2', 'no SSH agent running'],
     ['cannot be asked', undefined, 'ssh-add not found'],
   ] as const) {
-    it(`name the remedy when the agent ${what}`, async () => {
+    it(`the error names a fix when the SSH agent ${what}`, async () => {
       const failed = await readSshKeys(
         {agent: true},
         lines === undefined ? runtime({PATH: folder}) : script(lines),
@@ -75,7 +75,7 @@ describe('SSH keys for a guest', () => {
     return {requested, fetcher: {fetch, signal}}
   }
 
-  it('come from the sites that publish them', async () => {
+  it('SSH keys are fetched from sites that publish them', async () => {
     const {requested, fetcher} = answering(200, `${KEY}\n`)
     for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys'])
       expect((await keysFromUrl(source, fetcher))._unsafeUnwrap(), source).to.deep.equal([KEY])
@@ -87,7 +87,7 @@ describe('SSH keys for a guest', () => {
     ])
   })
 
-  it('never come over http, from an error page or from a page without keys', async () => {
+  it('SSH keys are never taken from HTTP, an error page or a page without keys', async () => {
     for (const source of ['http://example.org/keys', 'gh:a/b', 'xx:ann', 'ann']) {
       const {requested, fetcher} = answering(200, KEY)
       expect((await keysFromUrl(source, fetcher))._unsafeUnwrapErr().kind, source).to.equal('usage')
@@ -104,7 +104,7 @@ describe('SSH keys for a guest', () => {
     expect(endless._unsafeUnwrapErr().message).to.contain('response too large')
   })
 
-  it('are missed with a reason', async () => {
+  it('missing SSH keys are reported with a reason', async () => {
     const why = async (error: Error) => {
       const fetcher = {signal, fetch: (() => Promise.reject(error)) as unknown as typeof globalThis.fetch}
       return (await keysFromUrl('gh:ann', fetcher))._unsafeUnwrapErr().message.replace(/.*: /, '')

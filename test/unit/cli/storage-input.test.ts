@@ -14,7 +14,7 @@ const nas: StorageDefinition = {
 }
 
 describe('the settings of a storage', () => {
-  it('come from flags and pairs, as the API takes them', () => {
+  it('storage settings from flags and pairs are converted for the API', () => {
     const flags = {...NO_FLAGS, content: 'iso, images', 'all-nodes': true, delete: ['options,nodes']}
     const pairs = {server: 'yes', 'create-subdirs': 'Yes', mkdir: 'off', sparse: 'true', krbd: '1'}
     expect(settingsFrom(flags, pairs)._unsafeUnwrap()).to.deep.equal({
@@ -23,7 +23,7 @@ describe('the settings of a storage', () => {
     })
   })
 
-  it('may be a secret alone', () => {
+  it('a storage change may consist of only a secret', () => {
     for (const flags of [{'password-stdin': true}, {'password-file': 'x'}, {'keyring-file': 'x'}])
       expect(settingsFrom({...NO_FLAGS, ...flags}, {})._unsafeUnwrap()).to.deep.equal({values: {}, remove: []})
   })
@@ -35,12 +35,12 @@ describe('the settings of a storage', () => {
     [{disable: '1'}, 'storage disable'],
     [{nodes: 'a'}, '--nodes'],
   ] as const) {
-    it(`are not ${JSON.stringify(pairs)}: ${hint}`, () => {
+    it(`the storage settings ${JSON.stringify(pairs)} are rejected: ${hint}`, () => {
       expect(settingsFrom(NO_FLAGS, pairs)._unsafeUnwrapErr().hint).to.contain(hint)
     })
   }
 
-  it('are shown with what they were before', () => {
+  it('changed storage settings are shown with their previous values', () => {
     const preview = {action: 'set', storage: 'nas'} as const
     expect(changeText(nas, {...preview, parameters: {server: 'x', options: 'vers=4'}, remove: ['content']})).to.equal(
       [

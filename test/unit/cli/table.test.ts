@@ -49,8 +49,8 @@ describe('a table on a narrow terminal', () => {
       expect([truncate(text, width), truncateMiddle(text, width)]).to.deep.equal([end, middle]))
 })
 
-describe('what a table shows', () => {
-  it('of values that are no text', async () => {
+describe('table contents', () => {
+  it('tables format values that are not strings', async () => {
     const rows = [
       {a: true, b: false, c: null, list: [], none: undefined, size: 5},
       {a: [1, false], b: {x: 1}, c: [{y: 2}], list: ['d'], none: undefined, size: 10},
@@ -69,7 +69,7 @@ describe('what a table shows', () => {
     )
   })
 
-  it('of one thing: labels as people write them', () => {
+  it('one object is shown with readable labels', () => {
     const keys = ['ip', 'cpu', 'vmid', 'upid', 'bootOrder', 'none']
     const columns = [...keys.map((key) => ({key})), {key: 'ha', header: 'Group of HA'}]
     const row = {ip: 1, cpu: 2, vmid: 3, upid: 4, bootOrder: 5, ha: null}
@@ -78,7 +78,7 @@ describe('what a table shows', () => {
     )
   })
 
-  it('without a description: all fields, and those of one level below', async () => {
+  it('a table without column definitions shows all fields, one level deep', async () => {
     const rows = [
       {name: 'web', disk: {size: 5, more: {x: 1}}, tags: ['a']},
       {name: 'db', lock: null},
@@ -88,7 +88,7 @@ describe('what a table shows', () => {
     )
   })
 
-  it('in colour: the words for states, in columns of states', async () => {
+  it('state columns are coloured', async () => {
     const paint = await stateColors()
     const painted = (text: string, key = 'status') => paint(text, {key}).replaceAll('\u001B', '^')
     expect(
@@ -107,7 +107,7 @@ describe('what a table shows', () => {
     expect((await render({}, view, options))._unsafeUnwrap()).to.equal('done\n')
   })
 
-  it('as a name: what another command takes', async () => {
+  it('-o name prints an identifier that other commands accept', async () => {
     const rows = [
       {name: '100', vmid: 101},
       {name: '100'},

@@ -34,7 +34,7 @@ describe('the environment of a notify command', () => {
       {OUTCOME: 'failed', FAILED: '2', ID: '102', EXIT_STATUS: 'job errors', MESSAGE: 'it ended with task-failed'},
     ],
   ] as const) {
-    it(`tells of ${title}`, () => {
+    it(`the notify command's environment describes ${title}`, () => {
       const expected = Object.entries(values).map(([name, value]) => [`HOMELAB_TASK_${name}`, value] as const)
       expect(notifyEnvironment(done)).to.include(Object.fromEntries(expected))
     })
@@ -42,7 +42,7 @@ describe('the environment of a notify command', () => {
 })
 
 describe('a notify command', () => {
-  it('prints to stderr, and is a warning when it fails', async () => {
+  it('a notify command prints to stderr, and its failure is a warning', async () => {
     const printed: string[] = []
     const stderr = {isTTY: false, write: (text: unknown) => void printed.push(String(text))}
     const run = (command: string) =>
@@ -54,12 +54,12 @@ describe('a notify command', () => {
 })
 
 describe('parameters of the API', () => {
-  it('are pairs, and lists where a key is repeated', () => {
+  it('API parameters are pairs, and a repeated key makes a list', () => {
     const pairs = ['a=1', 'b==', 'a=2', 'c=', 'a=3']
     expect(parseParams(pairs)._unsafeUnwrap()).to.deep.equal({a: ['1', '2', '3'], b: '=', c: ''})
   })
 
-  it('need a key and a value', () => {
+  it('an API parameter needs a key and a value', () => {
     expect(parseParams(['=1'])._unsafeUnwrapErr().message).to.contain('missing key')
     expect(parseParams(['a'])._unsafeUnwrapErr().message).to.contain('missing "="')
   })

@@ -4,7 +4,7 @@ import {textFetcher} from '../../../src/cli/process/fetch-text.js'
 import {authority, selfSigned, type TestAuthority} from '../../helpers/certificate.js'
 import {httpsServer, type Handler, type TestServer} from '../../helpers/https-server.js'
 
-describe('texts from the web', () => {
+describe('fetching text from the web', () => {
   let trusted: TestAuthority
   let server: TestServer | undefined
 
@@ -27,12 +27,12 @@ describe('texts from the web', () => {
       ({kind, message}) => `${kind}: ${message.replace(server?.url ?? '', '')}`,
     )
 
-  it('come over TLS from a server that is known', async () => {
+  it('text is fetched over TLS from a trusted server', async () => {
     const url = await serve((_request, response) => void response.end('aa  b\n'))
     expect(await outcome(`${url}/SUMS`)).to.equal('aa  b\n')
   })
 
-  it('are not taken from a server that nobody vouches for', async () => {
+  it('text is not fetched from an untrusted server', async () => {
     server = await httpsServer(await selfSigned('127.0.0.1'), (_request, response) => void response.end('aa'))
     expect(await outcome(`${server.url}/SUMS`, fetch)).to.match(/^certificate-untrusted: cannot read \/SUMS/)
     expect(server.received).to.have.length(0)
@@ -42,7 +42,7 @@ describe('texts from the web', () => {
     expect(server.received).to.have.length(0)
   })
 
-  it('are followed to where they are, but never out of TLS, nor in circles', async () => {
+  it('redirects are followed, but never to HTTP or in a loop', async () => {
     const url = await serve(({url: at}, response) => {
       const location = {'/a': '/b', '/loop': '/loop', '/plain': 'http://127.0.0.1:1/b'}[at]
       if (location === undefined) response.end(`at ${at}`)
@@ -55,7 +55,7 @@ describe('texts from the web', () => {
     )
   })
 
-  it('that are not there, too long, broken off or late are failures', async () => {
+  it('missing, oversized, truncated and slow responses are failures', async () => {
     const url = await serve(({url: at}, response, socket) => {
       if (at === '/other') socket.write('HTTP/1.1 101 No\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n')
       else if (at === '/long') response.end(Buffer.alloc(5 * 2 ** 20, 65))
@@ -76,7 +76,7 @@ describe('texts from the web', () => {
     )
   })
 
-  it('are not waited for after Ctrl-C', async () => {
+  it('Ctrl-C cancels a fetch', async () => {
     const stop = new AbortController()
     const url = await serve(() => stop.abort())
     expect(await outcome(`${url}/x`, undefined, stop.signal)).to.equal('interrupted: interrupted while reading /x')

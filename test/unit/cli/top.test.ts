@@ -79,7 +79,7 @@ describe('top', () => {
     expect(guestsIn(state)[1]).to.include({diskBytesPerSecond: 0, netBytesPerSecond: 1000})
   })
 
-  it('measures between two changes, for Proxmox VE says the same for ten seconds', () => {
+  it('top computes rates between changes, because Proxmox VE repeats its values for ten seconds', () => {
     const at = (atMs: number, netInBytes: number) => sample(atMs, [guest(1, 'web', {netInBytes})])
     let state = firstState(at(0, 0))
     for (const [ms, bytes] of [
@@ -146,7 +146,7 @@ describe('top', () => {
     expect(press(filtered, '\u001B')).to.include({filter: ''})
   })
 
-  it('shows why a guest passed the filter, and more on a wide terminal', () => {
+  it('top shows why a guest matches the filter, and more columns on a wide terminal', () => {
     const heading = (state: TopState, columns: number) =>
       topLines(state, {columns, rows: 24}).find((line) => line.includes('VMID'))
     expect(heading(after(), 80)).to.not.contain('TAGS')
@@ -183,7 +183,7 @@ describe('top', () => {
       }
   })
 
-  it('shows what is full first, and why there is nothing new', () => {
+  it('top lists full resources first, and explains stale data', () => {
     const lines = topLines({...after(), problem: 'pve1 does not answer'}, {columns: 80, rows: 40})
     expect(lines.findIndex((line) => /nas +shared/.test(line))).to.be.lessThan(
       lines.findIndex((line) => /local +pve1/.test(line)),
@@ -192,7 +192,7 @@ describe('top', () => {
     expect(lines[0]).to.match(/ 2 guests running, memory 8 GiB of 32 GiB$/)
   })
 
-  it('takes the screen until a key ends it or starts something, and shows what is new', async () => {
+  it('top uses the full screen until a key exits or starts a command, and refreshes its data', async () => {
     const changes: (Sample | string)[] = [sample(2000, [guest(7, 'new')]), 'pve1 does not answer']
     const see = async (...script: [wait: string, then: string | undefined][]) => {
       const typist = new Typist(...script)

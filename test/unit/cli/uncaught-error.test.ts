@@ -11,13 +11,13 @@ function run(...args: string[]) {
   return {status, stderr, stdout}
 }
 
-describe('an error that is caught nowhere', () => {
-  it('is told in a line with a hint, and without its stack', () => {
+describe('an uncaught error', () => {
+  it('an uncaught error prints one line and a hint, without a stack trace', () => {
     const stderr = 'error: unexpected: the cat\nhint: run the command again with --debug for details\n'
     expect(run('exception', 'proxmox', 'vm', 'list')).to.deep.equal({status: 1, stdout: '', stderr})
   })
 
-  it('is a JSON document under --json, also as a rejected promise, with its stack under --debug', () => {
+  it('an uncaught error or rejection is a JSON document with --json, and has its stack trace with --debug', () => {
     const {status, stderr, stdout} = run('rejection', '--json', '--debug')
     expect(status).to.equal(1)
     expect(stderr).to.match(/^\s+at /m)

@@ -11,7 +11,7 @@ import {
 import type {InputStream, Runtime} from '../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
-describe('what is uploaded from stdin', () => {
+describe('uploads from stdin', () => {
   let folder: ConfigFolder
   let before: string | undefined
 
@@ -37,7 +37,7 @@ describe('what is uploaded from stdin', () => {
       ...options,
     })
 
-  it('is kept in a file that nobody else sees, and can be read again', async () => {
+  it('stdin is buffered in a private file, and can be read again', async () => {
     const source = (await open(pipe()))._unsafeUnwrap()
     expect(source).to.include({sizeBytes: 9, repeatable: true})
     expect(fs.readdirSync(folder.path)).to.deep.equal([])
@@ -50,7 +50,7 @@ describe('what is uploaded from stdin', () => {
     await source.close()
   })
 
-  it('is sent as it comes when its size is known', async () => {
+  it('stdin is streamed if its size is known', async () => {
     expect((await open(pipe(), {sizeBytes: 9}))._unsafeUnwrap()).to.include({sizeBytes: 9, repeatable: false})
     folder.write('disk.iso', '12345')
     const fd = fs.openSync(path.join(folder.path, 'disk.iso'), 'r')
@@ -58,7 +58,7 @@ describe('what is uploaded from stdin', () => {
     fs.closeSync(fd)
   })
 
-  it('fails where it is read, not while the piece before is being sent', async () => {
+  it('a read error surfaces at the read, not while the previous chunk is sent', async () => {
     const large = async function* () {
       yield 'x'.repeat(3 * PIECE_BYTES)
     }
@@ -77,7 +77,7 @@ describe('what is uploaded from stdin', () => {
     expect(failed).to.include({code: 'EBADF'})
   })
 
-  it('leaves nothing behind when it cannot be kept', async () => {
+  it('a failed buffer leaves no file behind', async () => {
     const full = Object.assign(new Error('full'), {code: 'ENOSPC'})
     expect((await open(pipe(full)))._unsafeUnwrapErr().kind).to.equal('no-capacity')
     expect((await open(pipe(new Error('broken'))))._unsafeUnwrapErr().message).to.equal('cannot read stdin: broken')
@@ -85,7 +85,7 @@ describe('what is uploaded from stdin', () => {
     expect(fs.readdirSync(folder.path)).to.deep.equal([])
   })
 
-  it('says that it is kept in a file first, which takes space there', async () => {
+  it('buffering stdin prints a note about the space that it needs', async () => {
     const folders: string[] = []
     const onSpool = (where: string) => void folders.push(where)
     await (await open(pipe(), {onSpool}))._unsafeUnwrap().close()
@@ -95,7 +95,7 @@ describe('what is uploaded from stdin', () => {
   })
 })
 
-describe('a file that is uploaded', () => {
+describe('uploads from files', () => {
   let folder: ConfigFolder
   beforeEach(() => {
     folder = new ConfigFolder()
@@ -112,7 +112,7 @@ describe('a file that is uploaded', () => {
     return Buffer.concat(pieces).toString()
   }
 
-  it('is read as it is, whether its size is given or not', async () => {
+  it('a file is uploaded directly, with or without a given size', async () => {
     for (const size of [undefined, 5]) {
       const source = (await open('disk.iso', size))._unsafeUnwrap()
       expect(source).to.include({sizeBytes: 5, repeatable: true})
@@ -120,7 +120,7 @@ describe('a file that is uploaded', () => {
     }
   })
 
-  it('may be a named pipe', async () => {
+  it('a named pipe can be uploaded', async () => {
     const pipe = path.join(folder.path, 'pipe')
     execFileSync('mkfifo', [pipe])
     const [source] = await Promise.all([open('pipe', 4), fs.promises.writeFile(pipe, 'text')])
@@ -128,7 +128,7 @@ describe('a file that is uploaded', () => {
     expect(await textOf(source._unsafeUnwrap())).to.equal('text')
   })
 
-  it('is refused if it is something else', async () => {
+  it('other file types cannot be uploaded', async () => {
     const why = async (file: string, size?: number) => {
       const {kind, message} = (await open(file, size))._unsafeUnwrapErr()
       return [kind, message]

@@ -25,8 +25,8 @@ const flags: Record<string, unknown> = {
   'password-stdin': false,
 }
 
-describe('what a command line and a file say of a VM', () => {
-  it('is what was typed, and nothing else', () => {
+describe('VM settings from flags and files', () => {
+  it('a VM request contains only the given flags', () => {
     expect(typedGuest(vmOptions, {}, flags)).to.deep.equal({})
     const typed: Record<string, unknown> = {
       ...flags,
@@ -49,14 +49,14 @@ describe('what a command line and a file say of a VM', () => {
     })
   })
 
-  it('is first what was typed; a source that was typed replaces that of the file', () => {
+  it("flags override the file, and a source flag replaces the file's source", () => {
     const file: VmOptions = {name: 'a', iso: 'local:iso/a.iso', cores: 2, memory: GIB}
     expect(mergeVmOptions({cores: 4}, file)).to.deep.equal({...file, cores: 4})
     expect(mergeVmOptions({template: 't'}, file)).to.deep.equal({name: 'a', template: 't', cores: 2, memory: GIB})
     expect(request(mergeVmOptions({empty: true}, file))._unsafeUnwrap().source).to.deep.equal({kind: 'empty'})
   })
 
-  it('names one source, or that of the class', () => {
+  it('a VM request has one source, or that of its class', () => {
     expect(request({template: 't', linked: true})._unsafeUnwrap().source).to.deep.equal({
       kind: 'template',
       template: 't',
@@ -73,14 +73,14 @@ describe('what a command line and a file say of a VM', () => {
     expect(wrong({empty: true, linked: true}).message).to.equal('--linked needs a template')
   })
 
-  it('is bound to the node of its class', () => {
+  it('a VM request is bound to the node of its class', () => {
     const machineClass = {template: 't', node: 'pve2'}
     expect(request({class: 'big'}, {machineClass})._unsafeUnwrap()).to.include({node: 'pve2', boundBy: 'big'})
     expect(request({class: 'big', node: 'pve2'}, {machineClass})._unsafeUnwrap()).not.to.have.property('boundBy')
     expect(wrong({class: 'big', node: 'pve1'}, {machineClass}).message).to.contain('bound to pve2')
   })
 
-  it('gives layers: asked, class, node, context', () => {
+  it('settings are layered: request, class, node, context', () => {
     const made = request(
       {empty: true, memory: GIB},
       {machineClass: {cores: 4}, context: {defaults: {storage: 'a'}, nodes: {n: {storage: 'b'}}}},
@@ -93,7 +93,7 @@ describe('what a command line and a file say of a VM', () => {
     })
   })
 
-  it('turns words into hardware', () => {
+  it('hardware flags are parsed into settings', () => {
     const hardware = (ask: VmOptions) => request({empty: true, ...ask})._unsafeUnwrap().hardware
     const sent = hardware({
       osType: 'l26',
@@ -134,7 +134,7 @@ describe('what a command line and a file say of a VM', () => {
     expect(hardware({disks: ['lvm:8GiB'], nets: ['vmbr1']})).not.to.have.any.keys('diskless', 'netless')
   })
 
-  it('is refused, with the flag, where a word makes no sense', () => {
+  it('an invalid value is rejected with its flag', () => {
     const refused = (ask: VmOptions) => wrong({empty: true, ...ask})
     expect(refused({balloon: 'much'}).message).to.contain('--balloon')
     expect(refused({startup: 'soon'}).details).to.deep.equal({field: 'startup', value: 'soon'})
@@ -143,7 +143,7 @@ describe('what a command line and a file say of a VM', () => {
     expect(vmRequest({empty: true}, around)._unsafeUnwrapErr().message).to.contain('missing VM name')
   })
 
-  it('knows root from everybody else', () => {
+  it('distinguishes root from other users', () => {
     const requested = (login: VmInputEnvironment['context']['login']) =>
       request({empty: true}, {context: {defaults: {}, nodes: {}, ...(login !== undefined && {login})}})._unsafeUnwrap()
     expect(requested({kind: 'password', username: 'root@pam'}).rootLogin).to.equal(true)

@@ -40,7 +40,7 @@ describe('changing the configuration', () => {
   })
   afterEach(() => folder.remove())
 
-  it('creates folder and file for their owner alone', async () => {
+  it('creates a private config folder and file', async () => {
     const configDir = path.join(folder.path, 'new/deep')
     const environment = folder.environment({configDir})
     const stored = (
@@ -68,7 +68,7 @@ describe('changing the configuration', () => {
     })
   })
 
-  it('keeps comments, order and the rest of the file', async () => {
+  it('an edit keeps the comments, the order and the rest of the file', async () => {
     folder.write('config.yaml', TEXT)
     await putContext(
       folder.environment(),
@@ -94,7 +94,7 @@ describe('changing the configuration', () => {
     expect(folder.read()).to.include('# in the cellar')
   })
 
-  it('takes over address and login, and leaves the defaults', async () => {
+  it('a login replaces the address and credentials, and keeps the defaults', async () => {
     folder.write('config.yaml', TEXT)
     const refused = await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'if-none'})
     expect(refused._unsafeUnwrapErr().kind).to.equal('already-exists')
@@ -123,7 +123,7 @@ describe('changing the configuration', () => {
     expect(fs.existsSync(path.join(folder.path, 'secrets/lab'))).to.equal(false)
   })
 
-  it('makes a context current, and refuses one there is not', async () => {
+  it('selects a context, and refuses an unknown one', async () => {
     folder.write('config.yaml', TEXT)
     const failed = await setCurrentContext(folder.environment(), 'lba', ['lab'])
     expect(failed._unsafeUnwrapErr()).to.deep.include({kind: 'not-found'})
@@ -142,14 +142,14 @@ describe('changing the configuration', () => {
     expect(fs.readdirSync(folder.path)).to.deep.equal(['config.yaml'])
   })
 
-  it('does not touch a file it cannot parse', async () => {
+  it('an edit does not touch a file that cannot be parsed', async () => {
     folder.write('config.yaml', 'contexts: {a: [\n')
     const failed = await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'if-none'})
     expect(failed._unsafeUnwrapErr().message).to.include('is not valid YAML')
     expect(folder.read()).to.equal('contexts: {a: [\n')
   })
 
-  it('writes through a link and leaves it one', async () => {
+  it('an edit writes through a symbolic link, and keeps the link', async () => {
     const real = folder.write('dotfiles/homelab.yaml', TEXT)
     fs.symlinkSync(real, folder.file)
     await putContext(

@@ -15,7 +15,7 @@ function problems(text: string): string[] {
 }
 
 describe('images in the configuration', () => {
-  it('are described by address and checksum', () => {
+  it('configured images have a URL and a checksum', () => {
     const text = `images:
   talos: {url: https://factory.lan/talos.raw, checksum: "sha256:${SHA}", title: Talos, osType: l26, cpu: host, firmware: uefi}
   debian-13:
@@ -44,7 +44,7 @@ describe('images in the configuration', () => {
     })
   })
 
-  it('are strict, and all problems are told at once', () => {
+  it('image settings are validated strictly, and all errors are reported at once', () => {
     const text = `images:
   a: {url: https://m.lan/a.iso, checksum: "sha256:${SHA}"}
   b: {url: ftp://m.lan/b.raw, checksumUrl: https://m.lan/S, checksum: "sha256:${SHA}"}
@@ -67,7 +67,7 @@ describe('images in the configuration', () => {
     expect(problems('image: {}\n')).to.deep.equal(['1 image is not a known key | did you mean images?'])
   })
 
-  it('of an approved project replace those of the user, name by name', async () => {
+  it("an approved project's images override the user's by name", async () => {
     const folder = new ConfigFolder()
     const image = (host: string) => `{url: https://${host}/a.raw, checksum: "sha256:${SHA}"}`
     folder.write('config.yaml', `images: {a: ${image('user.lan')}, b: ${image('user.lan')}}\n`)

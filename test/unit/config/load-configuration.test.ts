@@ -30,12 +30,12 @@ describe('loading the configuration', () => {
 
   const cacheFile = () => path.join(folder.path, 'state', 'configuration.json')
 
-  it('needs no file', async () => {
+  it('the configuration loads without a file', async () => {
     const configuration = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
     expect(configuration).to.deep.equal({contexts: {}, files: [], machineClasses: {}})
   })
 
-  it('gives the same from the file and from what is kept of it', async () => {
+  it('the cached configuration equals the parsed file', async () => {
     folder.write('config.yaml', USER)
     const first = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
     expect(fs.statSync(cacheFile()).mode & 0o777).to.equal(0o600)
@@ -60,7 +60,7 @@ describe('loading the configuration', () => {
     expect(await endpoints('9.9.9')).to.deep.equal(['https://moved.lan:8006'])
   })
 
-  it('reads a file from Windows, and says why it cannot read another', async () => {
+  it('reads a file with Windows encoding, and explains an unreadable one', async () => {
     const write = (encoding: BufferEncoding) =>
       fs.writeFileSync(folder.file, Buffer.from(`\uFEFF# Büro\n${USER}`.replaceAll('\n', '\r\n'), encoding))
     folder.write('config.yaml', '')
@@ -73,7 +73,7 @@ describe('loading the configuration', () => {
     expect((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().message).to.contain('not valid UTF-8')
   })
 
-  it('works with a damaged copy, and with a state folder it cannot write', async () => {
+  it('loads despite a damaged cache or a read-only state folder', async () => {
     folder.write('config.yaml', USER)
     folder.write('state/configuration.json', '{"half')
     expect((await loadConfiguration(folder.environment())).isOk()).to.equal(true)
@@ -81,13 +81,13 @@ describe('loading the configuration', () => {
     expect((await loadConfiguration(folder.environment({dataDir: path.join(file, 'state')}))).isOk()).to.equal(true)
   })
 
-  it('keeps no copy of a file that holds a secret', async () => {
+  it('never caches a file that contains a secret', async () => {
     folder.write('config.yaml', USER.replace('secretEnv: LAB', 'secret: hunter2-secret'))
     expect((await loadConfiguration(folder.environment())).isOk()).to.equal(true)
     expect(fs.existsSync(cacheFile())).to.equal(false)
   })
 
-  it('refuses a file with a secret that others can read, and says how to close it', async () => {
+  it('refuses a file with a secret that others can read, and prints the chmod command', async () => {
     const file = folder.write('config.yaml', USER.replace('secretEnv: LAB', 'secret: hunter2-secret'), 0o644)
     const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('config-invalid')
@@ -96,7 +96,7 @@ describe('loading the configuration', () => {
     expect((await loadConfiguration(folder.environment())).isOk()).to.equal(true)
   })
 
-  it('takes a file with a secret only where no bit is set for others', async () => {
+  it('accepts a file with a secret only if others have no permissions', async () => {
     const text = USER.replace('secretEnv: LAB', 'secret: hunter2-secret')
     for (const mode of [0o600, 0o400, 0o640, 0o610, 0o604, 0o601]) {
       fs.rmSync(folder.file, {force: true})
@@ -119,7 +119,7 @@ describe('loading the configuration', () => {
       .and.not.to.include('chown')
   })
 
-  it('takes defaults by node for every context, which a context and a project file override', async () => {
+  it('node defaults apply to every context, and a context or project file overrides them', async () => {
     const environment = folder.environment({cwd: path.join(folder.path, 'work')})
     folder.write(
       'config.yaml',
@@ -169,7 +169,7 @@ contexts:
       ;(await approve(project, settings.digest, inside()))._unsafeUnwrap()
     }
 
-    it('takes its defaults, classes and choice of a context, and nothing that names a server', async () => {
+    it('an unapproved project file sets defaults, classes and the context name, but no server', async () => {
       const found = await load()
       expect(found.files).to.deep.equal([project, folder.file])
       expect(found.currentContext).to.equal('home')
@@ -186,7 +186,7 @@ contexts:
       })
     })
 
-    it('takes everything once it is approved, but never replaces a context of the user', async () => {
+    it("an approved project file applies fully, but never replaces a user's context", async () => {
       await approveIt()
       const found = await load()
       expect(found.unapproved).to.equal(undefined)
@@ -195,26 +195,26 @@ contexts:
       expect(found.contexts.lab?.endpoints).to.deep.equal(['https://pve1.lan:8006'])
     })
 
-    it('asks for a new approval after any change, and after a look at it that is older', async () => {
+    it('any change requires a new approval, even after a review of older contents', async () => {
       const {settings} = (await loadProjectFile(inside()))._unsafeUnwrap()!
       folder.write('work/.homelab.yaml', PROJECT.replace('touch', 'rm'))
       ;(await approve(project, settings.digest, inside()))._unsafeUnwrap()
       expect((await load()).unapproved?.contexts).to.include('ci')
     })
 
-    it('believes no approvals that others can write', async () => {
+    it('approvals that others can write to are ignored', async () => {
       await approveIt()
       fs.chmodSync(path.join(folder.path, 'approved-projects.json'), 0o666)
       expect((await load()).unapproved?.contexts).to.include('ci')
     })
 
-    it('ignores it when told to', async () => {
+    it('the project file can be ignored on request', async () => {
       const found = await load({ignoreProject: true})
       expect(found.files).to.deep.equal([folder.file])
       expect(found.currentContext).to.equal('lab')
     })
 
-    it('refuses one that would take for ever to read', async () => {
+    it('refuses a project file that would take too long to parse', async () => {
       const problem = async () => (await loadConfiguration(inside()))._unsafeUnwrapErr().message
       fs.writeFileSync(project, '&a '.repeat(100_000))
       expect(await problem()).to.contain('is larger than 64 KiB')
@@ -223,7 +223,7 @@ contexts:
       expect(await problem()).to.contain('is not a file')
     })
 
-    it('reads one of another user, which can do no harm', async () => {
+    it("reads another user's project file, which can do no harm", async () => {
       stubForeignOwner(project)
       expect((await load()).machineClasses.tiny).to.deep.equal({cores: 1})
     })
@@ -239,7 +239,7 @@ contexts:
     expect(failed.details?.problems).to.have.lengthOf(2)
   })
 
-  it('keeps state where it is told to', () => {
+  it('uses the configured state folder', () => {
     const at = (env: Record<string, string>) => stateFolder(folder.environment({cwd: '/w', dataDir: '/data', env}))
     expect(at({})).to.equal('/data')
     expect(at({HOMELAB_CONFIG_DIR: '/c'})).to.equal('/c/state')

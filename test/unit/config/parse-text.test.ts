@@ -12,12 +12,12 @@ function problems(text: string): string[] {
 }
 
 describe('the text of a configuration file', () => {
-  it('may be empty', () => {
+  it('a config file may be empty', () => {
     expect(parseText('', folders)._unsafeUnwrap()).to.deep.equal({contexts: {}, machineClasses: {}})
     expect(parseText('# nothing yet\n', folders).isOk()).to.equal(true)
   })
 
-  it('is brought into one spelling', () => {
+  it('config values are normalized', () => {
     const text = `
 currentContext: lab
 contexts:
@@ -60,7 +60,7 @@ machineClasses:
     expect(machineClasses['control-plane']).to.deep.equal({cores: 4, template: 'talos-1.9', node: 'pve2'})
   })
 
-  it('says how OpenSSH reaches the nodes', () => {
+  it('parses the SSH settings of nodes', () => {
     const text = `
 contexts:
   lab:
@@ -89,7 +89,7 @@ contexts:
     ])
   })
 
-  it('says how full nodes may get, and which VMIDs new guests get', () => {
+  it('parses the load limits of nodes and the VMID ranges', () => {
     const text = `
 contexts:
   lab:
@@ -164,16 +164,16 @@ machineClasses:
     ])
   })
 
-  it('names the place of a syntax error', () => {
+  it('a syntax error names its position', () => {
     expect(problems('contexts: {a: [\n')[0]).to.match(/^\d+:\d+ {2}is not valid YAML/)
     expect(problems('a: 1\na: 2\n')[0]).to.match(/^2:1 .*unique/)
   })
 
-  it('wants a map at the top', () => {
+  it('the top level must be a map', () => {
     expect(problems('- a\n')).to.deep.equal(['1:1  is not a map of keys | write a map of keys'])
   })
 
-  it('refuses a flood of aliases', () => {
+  it('refuses excessive YAML aliases', () => {
     const bomb = `a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n`
     expect(parseText(bomb, folders)._unsafeUnwrapErr()[0]?.remedy).to.equal('write it without aliases')
   })
@@ -185,7 +185,7 @@ machineClasses:
     expect(shown).to.include('token.secret').and.not.to.include('hunter2')
   })
 
-  it('keeps a secret of its own hidden', () => {
+  it('an inline secret stays hidden', () => {
     const settings = parseText(
       'contexts: {lab: {endpoints: [a], token: {id: "a@b!cc", secret: hunter2-secret}}}',
       folders,

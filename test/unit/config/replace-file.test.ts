@@ -6,7 +6,7 @@ import path from 'node:path'
 
 import {replaceFile} from '../../../src/config/replace-file.js'
 
-describe('files that are written as a whole', () => {
+describe('atomic file writes', () => {
   let folder: string
 
   beforeEach(() => {
@@ -14,7 +14,7 @@ describe('files that are written as a whole', () => {
   })
   afterEach(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
-  it('replace what was there, for their owner alone', () => {
+  it('an atomic write replaces the file with a private one', () => {
     const file = path.join(folder, 'plan.json')
     fs.writeFileSync(file, 'old', {mode: 0o644})
     replaceFile(file, 'new', 'x')
@@ -23,7 +23,7 @@ describe('files that are written as a whole', () => {
     expect(fs.readdirSync(folder)).to.deep.equal(['plan.json'])
   })
 
-  it('do not take the place of a device', () => {
+  it('an atomic write does not replace a device', () => {
     // A pipe stands for it: a fault would replace a device of this machine.
     const [pipe, link] = [path.join(folder, 'pipe'), path.join(folder, 'link')]
     execFileSync('mkfifo', [pipe])
@@ -35,7 +35,7 @@ describe('files that are written as a whole', () => {
     fs.closeSync(reader)
   })
 
-  it('do not take the place of a folder', () => {
+  it('an atomic write does not replace a folder', () => {
     expect(() => replaceFile(folder, 'text', 'x')).to.throw('EISDIR')
     expect(fs.existsSync(`${folder}.x.tmp`)).to.equal(false)
   })

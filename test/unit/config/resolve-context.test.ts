@@ -17,7 +17,7 @@ const configuration: Configuration = {...settings, files: ['/c/config.yaml']}
 const empty: Configuration = {contexts: {}, files: [], machineClasses: {}}
 
 describe('which context is used', () => {
-  it('takes the flag before the environment before the current one', () => {
+  it('the context flag overrides the environment, which overrides the current context', () => {
     const name = (env: Record<string, string>, flag?: string) =>
       resolveContext(configuration, env, flag)._unsafeUnwrap().name
     expect(name({})).to.equal('lab')
@@ -26,13 +26,13 @@ describe('which context is used', () => {
     expect(name({HOMELAB_CONTEXT: ''})).to.equal('lab')
   })
 
-  it('takes the only one there is', () => {
+  it('a single context is used by default', () => {
     const {home} = settings.contexts
     const one = {...empty, contexts: {home: home!}}
     expect(resolveContext(one, {})._unsafeUnwrap().name).to.equal('home')
   })
 
-  it('says what to do when there is none, or none is current', () => {
+  it('a missing or unselected context prints the next step', () => {
     expect(resolveContext(empty, {})._unsafeUnwrapErr()).to.deep.include({
       kind: 'config-invalid',
       message: 'no cluster is configured',
@@ -51,7 +51,7 @@ describe('which context is used', () => {
     expect(resolveContext(configuration, {}, 'toString')._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 
-  it('needs no file: the environment can say everything', () => {
+  it('the environment alone can define a context', () => {
     const env = {
       HOMELAB_ENDPOINTS: 'pve1.ci, https://pve2.ci:443',
       HOMELAB_FINGERPRINT: PIN.toLowerCase(),
@@ -84,7 +84,7 @@ describe('which context is used', () => {
     expect(context.login).to.equal(undefined)
   })
 
-  it('replaces parts of a context that was named', () => {
+  it('environment variables override settings of a named context', () => {
     const env = {HOMELAB_CONTEXT: 'lab', HOMELAB_ENDPOINTS: '10.0.0.9', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'x'}
     const context = resolveContext(configuration, env)._unsafeUnwrap()
     expect(context.endpoints).to.deep.equal(['https://10.0.0.9:8006'])
@@ -97,7 +97,7 @@ describe('which context is used', () => {
     expect(context.defaults).to.deep.equal({cores: 2})
   })
 
-  it('refuses a variable that makes no sense', () => {
+  it('refuses an invalid environment variable', () => {
     const kind = (env: Record<string, string>) => resolveContext(configuration, env)._unsafeUnwrapErr().kind
     expect(kind({HOMELAB_ENDPOINTS: 'http://plain'})).to.equal('config-invalid')
     expect(kind({HOMELAB_FINGERPRINT: 'AA:BB'})).to.equal('config-invalid')
@@ -116,7 +116,7 @@ describe('which context is used', () => {
     expect(resolveContext(project, {HOMELAB_ENDPOINTS: 'evil.lan'}, 'lab').isErr()).to.equal(true)
   })
 
-  it('says how to approve the project file that defines what was asked for', () => {
+  it('explains how to approve the project file that defines the requested context', () => {
     const unapproved = {file: '/w/homelab.yaml', contexts: ['ci'], images: [], machineClasses: []}
     for (const name of [undefined, 'ci'])
       expect(resolveContext({...empty, unapproved}, {}, name)._unsafeUnwrapErr().hint).to.include(

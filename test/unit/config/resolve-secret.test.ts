@@ -20,14 +20,14 @@ describe('resolving a secret', () => {
     (await resolveSecret(source, {env: {PATH: process.env.PATH}, uid, ...more}))._unsafeUnwrapErr()
   const node = (script: string): SecretSource => ({kind: 'command', argv: [process.execPath, '-e', script]})
 
-  it('takes a value, a variable, the first line of a file, the first line of what a command prints', async () => {
+  it("a secret is a value, a variable, or the first line of a file or of a command's output", async () => {
     expect(await reveal({kind: 'value', value: new Secret('v')})).to.equal('v')
     expect(await reveal({kind: 'env', variable: 'X'}, {env: {X: 'from env'}})).to.equal('from env')
     expect(await reveal({kind: 'file', path: folder.write('s', 'from file\r\nurl: x\n')})).to.equal('from file')
     expect(await reveal(node('console.log("from command\\nmore")'))).to.equal('from command')
   })
 
-  it('takes them from Windows too', async () => {
+  it('a secret may have Windows line endings', async () => {
     const bytes = Buffer.from('\uFEFFgrün\r\n', 'utf16le')
     const file = folder.write('s', '')
     fs.writeFileSync(file, bytes)
@@ -36,7 +36,7 @@ describe('resolving a secret', () => {
     expect(await reveal({kind: 'env', variable: 'X'}, {env: {X: '\uFEFFfrom env\r'}})).to.equal('from env')
   })
 
-  it('refuses what is no text, without showing it', async () => {
+  it('refuses a binary secret without printing it', async () => {
     const file = folder.write('s', '')
     fs.writeFileSync(file, Buffer.from('geheimnisvoll-grün', 'latin1'))
     const failed = await failure({kind: 'file', path: file})
@@ -70,7 +70,7 @@ describe('resolving a secret', () => {
       expect((await failure({kind: 'env', variable})).message).to.include(variable)
   })
 
-  it('tells nothing of what a failing command said', async () => {
+  it('never prints the output of a failed secret command', async () => {
     const failed = await failure(node('console.error("hunter2-err"); console.log("hunter2-out"); process.exit(3)'))
     expect(failed.message).to.include('exit code 3')
     expect(JSON.stringify(failed)).not.to.include('hunter2')
@@ -82,7 +82,7 @@ describe('resolving a secret', () => {
       .and.include('does not exist')
   })
 
-  it('gives a command no stdin to wait at, and ends it when it takes too long', async () => {
+  it('a secret command gets no stdin, and has a timeout', async () => {
     expect(await reveal(node('process.stdin.on("end", () => console.log("ended")).resume()'))).to.equal('ended')
     const pidFile = `${folder.path}/pid`
     const argv = ['sh', '-c', 'echo $$ >"$0"; exec sleep 600', pidFile]

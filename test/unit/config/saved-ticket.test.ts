@@ -6,7 +6,7 @@ import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
-describe('the ticket of a password that was typed', () => {
+describe('the saved ticket of a password login', () => {
   const NOW = Date.parse('2026-01-02T03:04:05Z')
   let folder: ConfigFolder
   beforeEach(() => {
@@ -16,7 +16,7 @@ describe('the ticket of a password that was typed', () => {
   const file = () => path.join(folder.path, 'state/tickets/lab.json')
   const saved = () => new SavedTicket('lab', folder.environment())
 
-  it('is there until it expires, and not when the clock was wrong', () => {
+  it('a saved ticket is valid until it expires, unless the clock was wrong', () => {
     expect(saved().load(NOW)).to.equal(undefined)
     saved().save(new Secret('PVE:root@pam:1'), NOW)
     expect(fs.statSync(file()).mode & 0o777).to.equal(0o600)
@@ -28,7 +28,7 @@ describe('the ticket of a password that was typed', () => {
     for (const at of [NOW + 111 * 60_000, NOW - 1000]) expect(saved().load(at)).to.equal(undefined)
   })
 
-  it('is gone once it was refused, and not believed when others can read or write it', () => {
+  it('a saved ticket is deleted once refused, and ignored if others can read or write it', () => {
     saved().save(new Secret('x'), NOW)
     for (const mode of [0o644, 0o622]) {
       fs.chmodSync(file(), mode)

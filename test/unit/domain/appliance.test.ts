@@ -9,7 +9,7 @@ const DEBIAN_11 = 'debian-11-standard_11.7-1_amd64.tar.zst'
 const TURNKEY = 'debian-12-turnkey-core_18.1-1_amd64.tar.gz'
 
 describe('container templates by name', () => {
-  it('takes a file name apart', () => {
+  it('parses the file name of a container template', () => {
     expect(applianceName(DEBIAN_12_2)).to.deep.equal({
       file: DEBIAN_12_2,
       package: 'debian-12-standard',
@@ -32,18 +32,18 @@ describe('container templates by name', () => {
     })
   }
 
-  it('gives every copy of the newest', () => {
+  it('returns every copy of the newest container template', () => {
     const copies = files(DEBIAN_12_2, DEBIAN_12_2)
     expect(findAppliances(copies, 'debian-12')._unsafeUnwrap()).to.have.length(2)
   })
 
-  it('does not choose between packages', () => {
+  it('an ambiguous container template name is not guessed', () => {
     const failed = findAppliances(files(DEBIAN_12_2, TURNKEY), 'debian-12')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('ambiguous-name')
     expect(failed.details).to.deep.include({candidates: ['debian-12-standard', 'debian-12-turnkey-core']})
   })
 
-  it('takes whole words only', () => {
+  it('container template names match whole words only', () => {
     const failed = findAppliances(files(DEBIAN_12_2), 'debian-1')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('not-found')
     expect(findAppliances(files(DEBIAN_12_2), 'debian-12-standart')._unsafeUnwrapErr().hint).to.contain(

@@ -24,15 +24,15 @@ const CONTAINER = {
   unused0: 'local-lvm:vm-200-disk-9',
 }
 
-describe('what backups leave out', () => {
-  it('of a VM are the disks that say so', () => {
+describe('disks excluded from backups', () => {
+  it('a VM backup excludes disks with backup=0', () => {
     expect(excludedDisks('qemu', VM)).to.deep.equal([
       {key: 'scsi1', volume: 'local-lvm:vm-100-disk-1', reason: 'backup=0'},
       {key: 'virtio2', volume: 'local-lvm:vm-100-disk-2', reason: 'backup=0'},
     ])
   })
 
-  it('of a container are all mount points that do not ask for it', () => {
+  it('a container backup excludes mount points without backup=1', () => {
     expect(excludedDisks('lxc', CONTAINER)).to.deep.equal([
       {key: 'mp1', volume: 'local-lvm:vm-200-disk-2', reason: 'not asked for'},
       {key: 'mp2', volume: '/srv/media', reason: 'bind mount'},
@@ -40,7 +40,7 @@ describe('what backups leave out', () => {
     ])
   })
 
-  it('of a VM are also folders and disks that only QEMU knows, and controllers with their disks', () => {
+  it('a VM backup excludes shared folders, disks that only QEMU knows, and passed-through controllers', () => {
     const args = `-cpu host -fsdev local,id=a,path=/srv/share -drive file=/dev/sdb,if=none -drive if=pflash,file=/usr/x.fd -chardev socket,path=/tmp/a`
     expect(nodeFolders({args})).to.deep.equal(['/srv/share', '/dev/sdb'])
     const devices = {
@@ -53,7 +53,7 @@ describe('what backups leave out', () => {
     expect(diskControllers(devices, ['0000:01:00.0', '0000:03:00.0'], mappings)).to.deep.equal(['hostpci0', 'hostpci2'])
   })
 
-  it('is what a server leaves out', () => {
+  it('the predicted exclusions match those of a server', () => {
     for (const [type, config] of [
       ['qemu', VM],
       ['lxc', CONTAINER],
@@ -76,12 +76,12 @@ describe('whether a guest is backed up', () => {
     [3601, 3600, false, 'unknown'],
     [10, 3600, false, 'ok'],
   ] as const) {
-    it(`is ${expected}: ${age} of ${most} s, ${complete ? 'all' : 'not all'} storages asked`, () => {
+    it(`the coverage is ${expected}: ${age} of ${most} s, ${complete ? 'all' : 'not all'} storages listed`, () => {
       expect(coverageOf(age, most, complete)).to.equal(expected)
     })
   }
 
-  it('goes by backups that could be restored', () => {
+  it('coverage counts only restorable backups', () => {
     const backup: Backup = {
       volume: 'pbs:backup/vm/100/2026-01-02T03:04:05Z',
       time: '2026-01-02T03:04:05Z',

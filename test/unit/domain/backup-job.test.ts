@@ -19,12 +19,12 @@ describe('backup jobs', () => {
     ['named guests on one node', {vmids: [100, 101], all: false, exclude: [], node: 'pve1'}, [100]],
     ['nothing', {all: false, exclude: []}, []],
   ] as const) {
-    it(`save ${title}`, () => {
+    it(`a backup job saves ${title}`, () => {
       expect(guestsOfJob(job, GUESTS).map(({vmid}) => vmid)).to.deep.equal(expected)
     })
   }
 
-  it('are told in the words of Proxmox VE, and only what is wished', () => {
+  it("a backup job is sent with Proxmox VE's keys, and only the requested ones", () => {
     expect(jobParameters({})).to.deep.equal({})
     expect(
       jobParameters({
@@ -53,7 +53,7 @@ describe('backup jobs', () => {
       comment: 'c',
     }
 
-    it('see through the ways a server spells the same', () => {
+    it('job comparison ignores equivalent spellings', () => {
       const same = {
         vmid: '100,101',
         enabled: true,
@@ -65,7 +65,7 @@ describe('backup jobs', () => {
       expect(jobDifferences({schedule: 'x'}, {enabled: true, protected: false}, ['comment'])).to.deep.equal([])
     })
 
-    it('tell what is other, new and gone', () => {
+    it('job comparison reports changed, added and removed settings', () => {
       expect(jobDifferences(options, {schedule: '03:00', storage: 'nas', enabled: false}, ['comment'])).to.deep.equal([
         {key: 'schedule', before: '02:00', after: '03:00'},
         {key: 'storage', after: 'nas'},
@@ -74,7 +74,7 @@ describe('backup jobs', () => {
       ])
     })
 
-    it('count what another way of choosing guests ends', () => {
+    it('changing the guest selection mode removes the previous one', () => {
       expect(jobDifferences(options, {all: true}, [])).to.deep.equal([
         {key: 'all', after: '1'},
         {key: 'vmid', before: '100,101'},
@@ -82,7 +82,7 @@ describe('backup jobs', () => {
     })
   })
 
-  it('have ids that Proxmox VE takes', () => {
+  it('generated job IDs are valid for Proxmox VE', () => {
     for (let i = 0; i < 50; i++) expect(isJobId(newJobId(Math.random))).to.equal(true)
     for (const id of ['nightly', 'a1', 'A-b_c']) expect(isJobId(id), id).to.equal(true)
     for (const id of ['', 'a', '1a', '-a', 'a b', 'a.b', 'ä1', 'a'.repeat(51)]) expect(isJobId(id), id).to.equal(false)

@@ -25,7 +25,7 @@ const backup = (time: string): Backup => ({
 })
 
 describe('names of backups', () => {
-  it('tell whose they are', () => {
+  it('a backup name identifies its guest', () => {
     const file = 'nas:backup/vzdump-lxc-200-2026_01_02-03_04_05.tar.zst'
     expect(parseBackupVolume(file)).to.deep.equal({storage: 'nas', type: 'lxc', vmid: 200, server: false})
     const server = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'
@@ -36,7 +36,7 @@ describe('names of backups', () => {
     expect(volumeOfArchive('pbs', 'vm/101/2026-01-02T03:04:05Z')).to.equal(server)
   })
 
-  it('are a volume, or a guest and a moment', () => {
+  it('a backup reference is a volume, or a guest and a time', () => {
     for (const good of ['web@latest', '101@oldest', 'web@2026-01', 'web@2026-01-02', 'web@2026-01-02T03:04:05Z'])
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
     expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
@@ -44,7 +44,7 @@ describe('names of backups', () => {
       expect(parseBackupAddress(bad)._unsafeUnwrapErr().kind, bad).to.equal('usage')
   })
 
-  it('mean one backup, or say which there are', () => {
+  it('a backup reference selects one backup, or lists the candidates', () => {
     const all = ['2026-01-02T03:04:05Z', '2026-01-03T03:04:05Z', '2026-01-02T23:00:00Z'].map((time) => backup(time))
     const pick = (which: string) => pickBackup(all, {guest: 'web', which})
     expect(pick('latest')._unsafeUnwrap().time).to.equal('2026-01-03T03:04:05Z')
@@ -58,7 +58,7 @@ describe('names of backups', () => {
     expect(pickBackup([], {guest: 'web', which: 'latest'})._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 
-  it('do not mean safety copies, which a hint names', () => {
+  it('a backup reference skips safety copies, and a hint names them', () => {
     const [old, copy] = ['2026-01-02T03:04:05Z', '2026-01-03T03:04:05Z'].map((time) => ({
       ...backup(time),
       safetyCopy: true as const,
@@ -68,7 +68,7 @@ describe('names of backups', () => {
     expect(noBackup('my db').hint).to.match(/homelab proxmox backup run 'my db'$/)
   })
 
-  it('say whose they are, even of deleted guests', () => {
+  it('a backup name identifies even a deleted guest', () => {
     expect(ownerLabel({guest: 'web', type: 'qemu', vmid: 101})).to.equal('web (VM 101)')
     expect(ownerLabel({type: 'lxc', vmid: 200})).to.equal('container 200')
     expect(ownerLabel({})).to.equal('an unknown guest')
@@ -76,7 +76,7 @@ describe('names of backups', () => {
 })
 
 describe('notes of a backup', () => {
-  it('are one line with known variables', () => {
+  it('backup notes are one line with known variables', () => {
     expect(notesTemplate('{{guestname}}\nbefore')._unsafeUnwrap()).to.equal('{{guestname}}\\nbefore')
     expect(notesTemplate('C:\\temp')._unsafeUnwrap()).to.equal('C:\\\\temp')
     expect(notesTemplate('a\\nb')._unsafeUnwrap()).to.equal('a\\nb')
@@ -85,7 +85,7 @@ describe('notes of a backup', () => {
 })
 
 describe('the log of a backup task', () => {
-  it('tells of each guest what became of it', () => {
+  it('the backup log gives the result of each guest', () => {
     const {error, guests, waiting} = readBackupLog([
       'INFO: trying to get global lock - waiting...',
       'INFO: got global lock',
@@ -112,7 +112,7 @@ describe('the log of a backup task', () => {
 })
 
 describe('a saved configuration', () => {
-  it('is read without snapshots, and hides passwords', () => {
+  it('a saved configuration is read without snapshots and passwords', () => {
     const text =
       '#my%20notes\n#qmdump#map:scsi0:drive-scsi0:nas::\nname: web\ncipassword: $5$x\nlxc.a: 1\nlxc.a: 2\n[old]\nname: was'
     expect(parseSavedConfig(text)).to.deep.equal({

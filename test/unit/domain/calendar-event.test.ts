@@ -47,14 +47,14 @@ describe('parseCalendarEvent', () => {
       expect(parsed(bad), bad).to.be.a('string')
   })
 
-  it('reads words', () => {
+  it('parses the keywords of calendar events', () => {
     expect(parsed('daily')).to.deep.equal({hours: [0], minutes: [0], seconds: [0]})
     expect(parsed('hourly')).to.deep.equal({minutes: [0], seconds: [0]})
     expect(parsed('weekly')).to.deep.equal({weekdays: [0], hours: [0], minutes: [0], seconds: [0]})
     expect(parsed('quarterly')).to.deep.include({months: [1, 4, 7, 10], days: [1]})
   })
 
-  it('says where it stopped', () => {
+  it('a calendar event error names its position', () => {
     expect(parsed('nonsense')).to.equal("cannot read 'nonsense'")
     expect(parsed('every tuesday')).to.equal("cannot read 'every tuesday'")
     expect(parsed('99:99')).to.equal("cannot read '99:99'")

@@ -14,7 +14,7 @@ function read(text: string, name: string, ofOne = false): string {
 }
 
 describe('a file of checksums', () => {
-  it('is what sha256sum and sha512sum write, of text and of bytes', () => {
+  it('parses the text and binary formats of sha256sum and sha512sum', () => {
     const list = `${OTHER} *ubuntu-24.04-server-cloudimg-amd64.vmdk\n${SHA256} *ubuntu-24.04-server-cloudimg-amd64.img\n`
     expect(read(list, 'ubuntu-24.04-server-cloudimg-amd64.img')).to.equal('sha256:aaaa')
     expect(read(`${SHA512}  debian-13-generic-amd64.qcow2\r\n`, 'debian-13-generic-amd64.qcow2')).to.equal(
@@ -22,7 +22,7 @@ describe('a file of checksums', () => {
     )
   })
 
-  it("is what BSD's tools write, with remarks and a signature around", () => {
+  it('parses the BSD checksum format, with comments and a signature', () => {
     const list = `-----BEGIN PGP SIGNED MESSAGE-----
 Hash: SHA256
 
@@ -39,11 +39,11 @@ iQIzBAEBCAAdFiEExxPfTqZ3B9lYdSM0
     expect(read(list, 'Fedora-Cloud-Base-Generic-44-1.7.x86_64.qcow2')).to.equal('sha256:aaaa')
   })
 
-  it('is a digest alone', () => {
+  it('parses a bare digest', () => {
     expect(read(`${SHA512}\n`, 'nocloud_alpine-3.23.4-x86_64-bios-cloudinit-r0.qcow2')).to.equal('sha512:cccc')
   })
 
-  it('of one file may call it by another name, a list may not', () => {
+  it('a single checksum may have another file name, but a list entry may not', () => {
     const line = `${SHA256}  openSUSE-Leap-15.6-Minimal-VM.x86_64-15.6.0-Cloud-Build16.2.qcow2\n`
     const name = 'openSUSE-Leap-15.6-Minimal-VM.x86_64-Cloud.qcow2'
     expect(read(line, name, true)).to.equal('sha256:aaaa')
@@ -51,7 +51,7 @@ iQIzBAEBCAAdFiEExxPfTqZ3B9lYdSM0
     expect(read(`${line}${OTHER}  another.qcow2\n`, name, true)).to.contain('no checksum of')
   })
 
-  it('without the file is refused, and so is anything else', () => {
+  it('refuses a checksum file without the file, or in an unknown format', () => {
     expect(read(`${SHA256}  a.img\n`, 'b.img')).to.contain('no checksum of b.img')
     expect(read('<html>Moved</html>', 'b.img')).to.contain('no checksum of')
     expect(read('', 'b.img')).to.contain('no checksum of')

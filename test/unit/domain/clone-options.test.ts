@@ -24,7 +24,7 @@ const template = {
 }
 
 describe('the changes in a clone', () => {
-  it('are only those that were asked for', () => {
+  it('a clone gets only the requested changes', () => {
     expect(cloneOptions(changes(), template)._unsafeUnwrap()).to.deep.equal({})
     const made = cloneOptions(
       changes({creation: {cores: 4, memoryBytes: 2 ** 30}, hardware: hardware({options: {onboot: 1, cpu: 'host'}})}),
@@ -33,7 +33,7 @@ describe('the changes in a clone', () => {
     expect(made._unsafeUnwrap()).to.deep.equal({cpu: 'host', cores: 4, memory: 1024, onboot: 1})
   })
 
-  it('bring disks and NICs beside those of the template, like them where nothing else is said', () => {
+  it('new disks and NICs are added to those of the template, with its settings as defaults', () => {
     const requested = hardware({disks: [disk('10GiB'), disk('nas:5GiB,bus=scsi')], nets: [net('vlan=7,model=e1000')]})
     expect(cloneOptions(changes({hardware: requested}), template)._unsafeUnwrap()).to.deep.equal({
       virtio1: 'ceph:10',
@@ -42,13 +42,13 @@ describe('the changes in a clone', () => {
     })
   })
 
-  it('move the first NIC to another bridge, and keep what else it is', () => {
+  it('a new bridge changes the first NIC, and keeps its other settings', () => {
     expect(cloneOptions(changes({creation: {bridge: 'vmbr1'}}), template)._unsafeUnwrap()).to.deep.equal({
       net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=3',
     })
   })
 
-  it('tell cloud-init, and make its drive where there is none', () => {
+  it('cloud-init settings add a cloud-init drive if there is none', () => {
     const password = new Secret('pw')
     const requested = changes({cloudInit: {user: 'ops'}, password})
     expect(cloneOptions(requested, template)._unsafeUnwrap()).to.deep.equal({ciuser: 'ops', cipassword: password})
@@ -56,13 +56,13 @@ describe('the changes in a clone', () => {
     expect(cloneOptions(requested, bare)._unsafeUnwrap()).to.include({ide2: 'ceph:cloudinit'})
   })
 
-  it('add a TPM once', () => {
+  it('a clone gets at most one TPM', () => {
     const requested = changes({hardware: hardware({tpm: true})})
     expect(cloneOptions(requested, template)._unsafeUnwrap()).to.deep.equal({tpmstate0: 'ceph:1,version=v2.0'})
     expect(cloneOptions(requested, {...template, tpmstate0: 'x'})._unsafeUnwrap()).to.deep.equal({})
   })
 
-  it('are refused where the template takes the place, or decides', () => {
+  it('clone options are refused if the template occupies the slot or fixes the setting', () => {
     const requested = changes({hardware: hardware({disks: [disk('1GiB,slot=virtio0')]})})
     expect(cloneOptions(requested, template)._unsafeUnwrapErr().message).to.equal('there are two disks for virtio0')
     const failed = checkClone(changes({hardware: hardware({firmware: 'uefi'})}))._unsafeUnwrapErr()

@@ -4,15 +4,15 @@ import {parseChecksum, parseImage} from '../../../src/domain/file/image.js'
 
 const SHA = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'
 
-describe('the image of a cloud', () => {
-  it('is a volume, an address, or a file of the node', () => {
+describe('cloud images', () => {
+  it('a cloud image is a volume, a URL or a file on the node', () => {
     const read = (text: string) => parseImage(text, undefined)._unsafeUnwrap()
     expect(read('local:import/debian.qcow2')).to.deep.equal({kind: 'volume', volume: 'local:import/debian.qcow2'})
     expect(read('/root/a.raw')).to.deep.equal({kind: 'path', path: '/root/a.raw'})
     expect(read('https://example.com/x/debian%2B1.qcow2?a=b')).to.include({file: 'debian_2B1.qcow2'})
   })
 
-  it('is stored as what it is, and with its checksum in its name', () => {
+  it('a cloud image is stored with its real format and its checksum in its name', () => {
     const url = 'https://example.com/noble-server-cloudimg-amd64.img'
     expect(parseImage(url, undefined)._unsafeUnwrap()).to.include({file: 'noble-server-cloudimg-amd64.qcow2'})
     const checksum = parseChecksum(`sha256:${SHA.toUpperCase()}`)._unsafeUnwrap()
@@ -24,7 +24,7 @@ describe('the image of a cloud', () => {
     })
   })
 
-  it('is refused where it cannot be imported', () => {
+  it('a cloud image that cannot be imported is refused', () => {
     const wrong = (text: string) => parseImage(text, undefined)._unsafeUnwrapErr().message
     expect(wrong('https://example.com/a.qcow2.xz')).to.contain('cannot import a file "a.qcow2.xz"')
     expect(wrong('https://example.com/')).to.contain('cannot import a file')
@@ -34,7 +34,7 @@ describe('the image of a cloud', () => {
     expect(wrong('debian.qcow2')).to.contain('invalid volume or address')
   })
 
-  it('has a checksum only where it is downloaded', () => {
+  it('only a downloaded cloud image has a checksum', () => {
     const checksum = parseChecksum(SHA)._unsafeUnwrap()
     expect(checksum.algorithm).to.equal('sha256')
     expect(parseImage('local:import/a.raw', checksum).isErr()).to.equal(true)

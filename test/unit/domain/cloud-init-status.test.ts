@@ -13,7 +13,7 @@ recoverable_errors: {}
 `
 
 describe('cloudInitVerdict', () => {
-  it('is met once cloud-init is done', () => {
+  it('the condition is met once cloud-init is done', () => {
     expect(cloudInitVerdict(RECENT('done', 'done'))).to.deep.equal({state: 'met', seen: 'done'})
     expect(cloudInitVerdict('status: done\ntime: Tue, 28 Jul 2020 15:12:48 +0000\n').state).to.equal('met')
     expect(cloudInitVerdict(RECENT('done', 'degraded done'))).to.deep.equal({
@@ -30,7 +30,7 @@ describe('cloudInitVerdict', () => {
     expect(cloudInitVerdict('').state).to.equal('pending')
   })
 
-  it('never comes true after an error, and says which', () => {
+  it('the condition fails after a cloud-init error, and names the error', () => {
     const recent = cloudInitVerdict(RECENT('error', 'error - done', "errors:\n\t- ('scripts_user', RuntimeError('1'))"))
     expect(recent).to.deep.equal({
       state: 'impossible',
@@ -41,7 +41,7 @@ describe('cloudInitVerdict', () => {
     expect(old.seen).to.equal("cloud-init reports an error: ('timezone', OSError('no file'))")
   })
 
-  it('never comes true where cloud-init is disabled', () => {
+  it('the condition fails if cloud-init is disabled', () => {
     expect(cloudInitVerdict('status: disabled\n').state).to.equal('impossible')
   })
 })

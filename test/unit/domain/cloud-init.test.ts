@@ -15,7 +15,7 @@ const values = (spec: CloudInitSpec, before?: CloudInitBefore) => cloudInitValue
 const refusal = (spec: CloudInitSpec, before?: CloudInitBefore) => cloudInitValues(spec, before)._unsafeUnwrapErr()
 
 describe('cloud-init values', () => {
-  it('says nothing of what nobody asked for', () => {
+  it('sets no cloud-init value that was not requested', () => {
     expect(values({})).to.deep.equal({})
   })
 
@@ -69,7 +69,7 @@ describe('cloud-init values', () => {
     })
   })
 
-  it('leaves what it is not about as it is', () => {
+  it('leaves unrelated cloud-init settings unchanged', () => {
     const before = {ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1,ip6=auto', cicustom: 'network=local:snippets/net.yml'}
     expect(values({ip: ['192.0.2.9/24']}, before).ipconfig0).to.equal('ip=192.0.2.9/24,gw=192.0.2.1,ip6=auto')
     expect(values({ip6: ['dhcp']}, before).ipconfig0).to.equal('ip=192.0.2.5/24,gw=192.0.2.1,ip6=dhcp')
@@ -133,7 +133,7 @@ describe('cloud-init values', () => {
 })
 
 describe('public SSH keys', () => {
-  it('reads one a line, each once, without comments', () => {
+  it('reads one key per line, without duplicates and comments', () => {
     const text = `# mine\r\n${ED25519}\r\n\n  ${ED25519}\nfrom="192.0.2.0/24" ssh-rsa AAAAB3NzaC1yc2EAAAADAQAB me\n`
     expect(parsePublicKeys(text, 'keys.pub')._unsafeUnwrap()).to.deep.equal([
       ED25519,
@@ -141,7 +141,7 @@ describe('public SSH keys', () => {
     ])
   })
 
-  it('refuses a private key without showing it, and names the line of what is no key', () => {
+  it('refuses a private key without printing it, and names the line of an invalid key', () => {
     const secret = 'b3BlbnNzaC1rZXktdjEAAAA'
     const refused = parsePublicKeys(`-----BEGIN OPENSSH PRIVATE KEY-----\n${secret}\n`, 'id_ed25519')._unsafeUnwrapErr()
     expect(refused.message).to.contain('private key')

@@ -18,7 +18,7 @@ const COMMANDS = [
 const parse = (typed: string) => parseCommandLine(typed.split(' '), COMMANDS)
 
 describe('a typed command', () => {
-  it('is found without "homelab" and "proxmox", and by its alias', () => {
+  it('a command is found without "homelab" and "proxmox", and by its alias', () => {
     const command = 'proxmox vm create'
     for (const typed of ['vm create', 'proxmox vm create', 'homelab vm create', 'vm new'])
       expect(parse(typed), typed).to.deep.equal({command, args: [], words: [], options: []})
@@ -26,7 +26,7 @@ describe('a typed command', () => {
     expect(parse('vm strat')).to.equal(undefined)
   })
 
-  it('is its arguments and its options; what comes after -- belongs to another program', () => {
+  it('a command consists of its arguments and options, up to --', () => {
     expect(parse('vm create web --cores=2 -y --start memory=512 --start -- --cpu')).to.deep.equal({
       command: 'proxmox vm create',
       args: ['web', '--cores=2', '-y', '--start', 'memory=512', '--start'],
@@ -44,7 +44,7 @@ vm create --start: /vms VM.Clone, /vms VM.PowerMgmt
 vm create --pool: /pool Pool.Audit, /vms VM.Clone
 `)
 
-  it('are those of the recorded uses that have its options, and no others', () => {
+  it("a command's privileges come from the recorded uses with its options", () => {
     expect(grantsFor([], uses)).to.deep.equal(['/vms VM.Clone'])
     expect(grantsFor(['--quiet'], uses)).to.deep.equal(['/vms VM.Clone'])
     expect(grantsFor(['--start'], uses)).to.deep.equal(['/vms VM.Clone', '/vms VM.PowerMgmt'])
@@ -56,13 +56,13 @@ vm create --pool: /pool Pool.Audit, /vms VM.Clone
     ])
   })
 
-  it('are found where the only use with an option has many others', () => {
+  it('privileges are found if the only recorded use of an option has many others', () => {
     const many = Array.from({length: 20}, (_, index) => `--o${index}`)
     const use = {command: 'vm create', options: many, grants: ['/vms VM.Config.Options']}
     expect(grantsFor(['--o7'], [...uses, use])).to.deep.equal(['/vms VM.Config.Options'])
   })
 
-  it('are not the same in every release', () => {
+  it("a command's privileges differ between releases", () => {
     const grants = (release: string) => recordedUses({command: 'proxmox vm exec'}, release).map((use) => use.grants)
     expect(grants('8.4')).to.deep.equal([['/vms VM.Audit', '/vms VM.Monitor']])
     expect(grants('9.1')).to.deep.equal([['/vms VM.Audit', '/vms VM.GuestAgent.Unrestricted']])
@@ -73,7 +73,7 @@ vm create --pool: /pool Pool.Audit, /vms VM.Clone
     )
   })
 
-  it('depend on the setting where a command changes any', () => {
+  it("a config command's privileges depend on the changed setting", () => {
     const set = parseRecordedUses(
       'set cores=: /vms VM.Config.CPU\nset --revert: /vms VM.Config.Disk\nset memory=: /vms A',
     )
@@ -89,7 +89,7 @@ vm create --pool: /pool Pool.Audit, /vms VM.Clone
 describe('granting privileges', () => {
   const ann = {kind: 'user', id: 'ann@pve'} as const
 
-  it('takes a role with all of them, where they are needed', () => {
+  it('the suggested role has all needed privileges, on the paths that need them', () => {
     const vms = {path: '/vms', privileges: ['VM.Audit', 'VM.Backup']}
     const storage = {path: '/storage', privileges: ['Datastore.AllocateSpace']}
     expect(grantCommands([storage, vms], 'ci', ann)).to.deep.equal([
@@ -106,7 +106,7 @@ describe('granting privileges', () => {
     expect(grantCommands([], 'ci', ann)).to.deep.equal([])
   })
 
-  it('keeps what the login had there: a role replaces the inherited ones', () => {
+  it('a grant keeps the existing privileges, because a role replaces inherited ones', () => {
     const roles = [
       {id: 'Administrator', privileges: ['Sys.Modify', 'VM.Audit', 'VM.Clone', 'VM.PowerMgmt']},
       {id: 'Power', privileges: ['VM.PowerMgmt']},

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import {formatConfigText, parseConfigText} from '../../../src/domain/guest-config/text.js'
 
 describe('configuration as text', () => {
-  it('has a line for each key, an indented block for a long value, and comments for what cannot be edited', () => {
+  it('the config text has a line per key, a block for long values, and comments for read-only keys', () => {
     const text = formatConfigText(
       {cores: 2, onboot: true, description: '# Web\n\nat: home', cipassword: '**********', meta: 'ctime=1'},
       ['Configuration of web'],
@@ -18,12 +18,12 @@ describe('configuration as text', () => {
     })
   })
 
-  it('is read with the line ends, blanks and tabs of any editor', () => {
+  it('the config text accepts any line endings, spaces and tabs', () => {
     const text = 'cores:   4  \r\ndescription:\r\n\tone\r\n\r\n\ttwo\r\n\r\n# a comment\r\nname: web\r\n'
     expect(parseConfigText(text)._unsafeUnwrap()).to.deep.equal({cores: '4', description: 'one\n\ntwo', name: 'web'})
   })
 
-  it('gives back what it was made from', () => {
+  it('the config text round-trips', () => {
     const line = fc.string({minLength: 1, maxLength: 12}).filter((text) => text.trim() === text && !/[\r\n]/.test(text))
     fc.assert(
       fc.property(

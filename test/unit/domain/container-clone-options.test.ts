@@ -20,12 +20,12 @@ const template = {
 const options = (setup: Partial<ContainerSetup>, creation: CreationDefaults = {}, config: object = template) =>
   containerCloneOptions({setup: {...nothing, ...setup}, creation}, {...config})
 
-describe('what is set in the clone of a container', () => {
-  it('is nothing where nothing is asked for', () => {
+describe('settings of a container clone', () => {
+  it('a container clone gets no changes by default', () => {
     expect(options({})._unsafeUnwrap()).to.deep.equal({})
   })
 
-  it('is what was asked for, in the units of Proxmox VE', () => {
+  it('a container clone gets the requested values in Proxmox VE units', () => {
     const setup = {swap: 0, onboot: false, timezone: 'host'}
     expect(options({options: setup}, {cores: 2, memoryBytes: 2 ** 30, tags: ['a', 'b']})._unsafeUnwrap()).to.deep.equal(
       {
@@ -39,7 +39,7 @@ describe('what is set in the clone of a container', () => {
     )
   })
 
-  it('changes the first NIC in the parts that are named', () => {
+  it('only the given settings of the first NIC change', () => {
     const fixed = options({net: net('ip=192.0.2.9/24')})._unsafeUnwrap()
     expect(fixed).to.deep.equal({
       net0: 'name=eth0,bridge=vmbr1,gw=192.0.2.1,hwaddr=BC:24:11:00:00:01,ip=192.0.2.9/24,type=veth',
@@ -48,21 +48,21 @@ describe('what is set in the clone of a container', () => {
     expect(moved['net0']).to.contain('bridge=vmbr0').and.to.contain('ip=192.0.2.5/24')
   })
 
-  it('takes a gateway away with the fixed address it belongs to', () => {
+  it('removing a static address also removes its gateway', () => {
     const dynamic = options({net: net('ip=dhcp')})._unsafeUnwrap()
     expect(dynamic['net0']).to.contain('ip=dhcp').and.not.to.contain('gw=')
     const alone = options({net: new Map([['gw', '192.0.2.1']])}, {}, {net0: 'name=eth0,bridge=vmbr0,ip=dhcp'})
     expect(alone._unsafeUnwrapErr().message).to.contain('needs a static address')
   })
 
-  it('makes a first NIC for a template without one only where one is described', () => {
+  it('a template without a NIC gets one only if it is described', () => {
     expect(options({}, {bridge: 'vmbr0'}, {rootfs: 'nas:1'})._unsafeUnwrap()).to.deep.equal({})
     expect(options({net: net('ip=dhcp')}, {}, {rootfs: 'nas:1'})._unsafeUnwrap()).to.deep.equal({
       net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
     })
   })
 
-  it('adds NICs and mount points at the first free places', () => {
+  it('new NICs and mount points use the first free slots', () => {
     const added = options({
       nets: [net('ip=dhcp'), net('name=wan,bridge=vmbr9')],
       mounts: [disk('nas:2GiB,mp=/data'), disk('1GiB,mp=/more')],
@@ -85,7 +85,7 @@ describe('what is set in the clone of a container', () => {
     })
   })
 
-  it('cannot be what a template decides', () => {
+  it('a container clone cannot change settings that its template fixes', () => {
     const refused = (setup: Partial<ContainerSetup>, password?: Secret) =>
       checkContainerClone({
         setup: {...nothing, ...setup},

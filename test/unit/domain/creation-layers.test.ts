@@ -10,7 +10,7 @@ describe('the values of a new guest', () => {
     defaults: {cores: 1, memoryBytes: 2 ** 30, storage: 'local-lvm', bridge: 'vmbr0'},
   }
 
-  it('are those asked for, then the class, then the node, then the defaults', () => {
+  it('the request overrides the class, the node and the defaults, in that order', () => {
     expect(creationOn('pve2', layers)).to.deep.equal({
       cores: 8,
       memoryBytes: 2 ** 32,
@@ -19,12 +19,12 @@ describe('the values of a new guest', () => {
     })
   })
 
-  it('are general where the node has none of its own', () => {
+  it('general defaults apply if the node has none', () => {
     expect(creationOn('toString', layers).storage).to.equal('local-lvm')
     expect(creationOn(undefined, {...layers, machineClass: {}}).memoryBytes).to.equal(2 ** 30)
   })
 
-  it('are not hidden by what is undefined', () => {
+  it('an undefined value does not hide a lower layer', () => {
     const requested = {cores: undefined} as unknown as {cores: number}
     expect(creationOn(undefined, {...layers, requested}).cores).to.equal(4)
   })

@@ -5,7 +5,7 @@ import {decodeText} from '../../../src/domain/text/decode.js'
 const TEXT = 'Grüße\nzwei\n'
 const utf16 = Buffer.from(`\uFEFF${TEXT}`, 'utf16le')
 
-describe('a text that somebody wrote', () => {
+describe('decoding text files', () => {
   for (const [name, bytes] of [
     ['UTF-8', Buffer.from(TEXT)],
     ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${TEXT}`)],
@@ -13,7 +13,7 @@ describe('a text that somebody wrote', () => {
     ['UTF-16 BE', Buffer.from(utf16).swap16()],
     ['lines of Windows', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
   ] as const) {
-    it(`is the same in ${name}`, () => {
+    it(`text decodes the same in ${name}`, () => {
       expect(decodeText(bytes, 'x')._unsafeUnwrap()).to.equal(TEXT)
     })
   }
@@ -24,7 +24,7 @@ describe('a text that somebody wrote', () => {
     ['half a character', utf16.subarray(0, 5), 'not valid UTF-16LE'],
     ['a binary file', Buffer.from('a\0b'), 'zero bytes'],
   ] as const) {
-    it(`is refused as ${name}, with the reason`, () => {
+    it(`text in ${name} is refused with the reason`, () => {
       const failed = decodeText(bytes, 'the file "x"')._unsafeUnwrapErr()
       expect(failed).to.include({kind: 'usage', hint: 'Save it as UTF-8'})
       expect(failed.message).to.contain('the file "x"').and.contain(why)

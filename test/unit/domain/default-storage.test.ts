@@ -40,13 +40,13 @@ describe('the default storage', () => {
       expect(found).to.equal(expected)
     })
 
-  it('is one that exists', () => {
+  it('the default storage always exists', () => {
     expect(unknownStorage('nas', all)).to.equal(undefined)
     expect(unknownStorage('nsa', all)?.hint).to.match(/"nas"\? Storages: ct, fast, nas, off, slow\. .* storage list$/)
     expect(unknownStorage('x', [], 'configuration')?.hint).to.match(/^Storages: none\. .*config show$/)
   })
 
-  it('is described by its free space and the nodes that have it', () => {
+  it('a storage choice shows its free space and nodes', () => {
     const describe = (one: NodeStorage, content = false) => describeStorage(one, all, {content})
     expect(describe(storage('fast', 'a'), true)).to.equal('fast (9 GiB free, local to a, images)')
     expect(describe(storage('fast', 'a', {usedBytes: 11 * GIB, content: []}), true)).to.equal(

@@ -13,7 +13,7 @@ const GIB = 2 ** 30
 const guest: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1', status: 'stopped', template: false, tags: []}
 
 describe('deletion', () => {
-  it('tells whose disk a volume is by its name', () => {
+  it("a volume's owner is derived from its name", () => {
     const owners = [
       'local-lvm:vm-101-disk-0',
       'nas:101/vm-101-disk-0.qcow2',
@@ -27,7 +27,7 @@ describe('deletion', () => {
     expect(ownerOf('none')).to.equal(undefined)
   })
 
-  it("takes the guest's own volumes, and neither CDs nor what belongs to others", () => {
+  it("deletion includes the guest's own volumes, but no CDs or other guests' volumes", () => {
     const config = {
       scsi0: 'local-lvm:vm-101-disk-0,size=32G',
       scsi1: 'local-lvm:vm-300-disk-0,size=8G',
@@ -52,7 +52,7 @@ describe('deletion', () => {
     expect(volumesToDelete({type: 'lxc', vmid: 200}, container).map(({key}) => key)).to.deep.equal(['rootfs', 'mp1'])
   })
 
-  it('finds who is built upon a base', () => {
+  it('finds the linked clones of a base volume', () => {
     const names = [
       'nas:9000/base-9000-disk-0.qcow2',
       'nas:9000/base-9000-disk-0.qcow2/101/vm-101-disk-0.qcow2',
@@ -79,7 +79,7 @@ describe('deletion', () => {
   const refusal = (change: Partial<DeletionFacts>, request: {stopFirst?: boolean; purge?: boolean} = {}) =>
     refusalOf({...facts, ...change}, {stopFirst: false, purge: false, ...request})
 
-  it('refuses what the server would refuse, and says what helps', () => {
+  it('refuses a deletion that the server would refuse, with a fix', () => {
     expect(refusal({})).to.equal(undefined)
     expect(refusal({config: {protection: 1}})).to.include({kind: 'protected'})
     expect(refusal({config: {protection: 0}})).to.equal(undefined)

@@ -10,7 +10,7 @@ const storages = [
 const formatted = (options: Record<string, string>) => withDiskFormats(options, storages)
 
 describe('the format of new disks', () => {
-  it('is one with snapshots on storages of files', () => {
+  it('new disks on file storages get a format with snapshots', () => {
     expect(
       formatted({scsi0: 'nas:32,ssd=1', virtio1: 'nas:0,import-from=thin:vm-1-disk-0', efidisk0: 'nas:1,efitype=4m'}),
     ).to.deep.equal({
@@ -20,7 +20,7 @@ describe('the format of new disks', () => {
     })
   })
 
-  it('is left to the server and to whoever names one', () => {
+  it("other disks get the server's default or the requested format", () => {
     const own = {
       scsi0: 'nas:32,format=raw',
       scsi1: 'nas:100/vm-100-disk-0.raw,size=8G',

@@ -25,7 +25,7 @@ describe('the new size of a disk', () => {
         ({kind}) => kind,
       )
 
-  it('is what is added, or what it is to have', () => {
+  it('a new disk size is relative or absolute', () => {
     expect(size('+2GiB')).to.equal(10 * GIB)
     expect(size('10G')).to.equal(10 * GIB)
     expect(size('8192M')).to.equal(8 * GIB)
@@ -34,17 +34,17 @@ describe('the new size of a disk', () => {
     expect(size('+2')).to.equal(10 * GIB)
   })
 
-  it('is whole KiB, rounded up', () => {
+  it('a new disk size is rounded up to whole KiB', () => {
     expect(size('9000000000B')).to.equal(Math.ceil(9_000_000_000 / 1024) * 1024)
   })
 
-  it('never is smaller', () => {
+  it('a disk never shrinks', () => {
     expect(size('4GiB')).to.equal('invalid-parameter')
     expect(size('8GiB')).to.equal(8 * GIB)
     for (const text of ['-4GiB', '+-1G', '', '+', '10 apples']) expect(size(text), text).to.equal('usage')
   })
 
-  it('cannot be relative to a size that nobody knows', () => {
+  it('a relative size needs a known current size', () => {
     const {sizeBytes: _sizeBytes, ...unknown} = disk
     expect(size('+1G', unknown)).to.equal('refused')
     expect(size('40G', unknown)).to.equal(40 * GIB)

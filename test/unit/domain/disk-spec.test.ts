@@ -6,7 +6,7 @@ const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
   diskValue(parseDiskSpec(text, type)._unsafeUnwrap(), 'default')
 const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => parseDiskSpec(text, type)._unsafeUnwrapErr()
 
-describe('a disk as people write it', () => {
+describe('disk specifications', () => {
   const desired: readonly (readonly [string, string])[] = [
     ['local-lvm:32GiB', 'local-lvm:32'],
     ['local-lvm:32', 'local-lvm:32'],
@@ -24,7 +24,7 @@ describe('a disk as people write it', () => {
   ]
   for (const [text, native] of desired) it(`${text} is ${native}`, () => expect(value(text)).to.equal(native))
 
-  it('knows the options of containers', () => {
+  it('parses the disk options of containers', () => {
     expect(value('local-lvm:8GiB,mount=/data,ro,mountoptions=noatime;nosuid', 'lxc')).to.equal(
       'local-lvm:8,mp=/data,ro=1,mountoptions=noatime;nosuid',
     )
@@ -32,7 +32,7 @@ describe('a disk as people write it', () => {
     expect(refusal('local-lvm:8GiB,ssd', 'lxc').message).to.contain('unknown option "ssd"')
   })
 
-  it('takes the slot out', () => {
+  it('extracts the slot from a disk specification', () => {
     const spec = parseDiskSpec('local-lvm:8GiB,slot=scsi3,ssd', 'qemu')._unsafeUnwrap()
     expect(spec.slot).to.equal('scsi3')
     expect(diskValue(spec, 'x')).to.equal('local-lvm:8,ssd=1')
@@ -64,7 +64,7 @@ describe('a disk as people write it', () => {
     expect(refusal('local-lvm:8,sdd').hint).to.contain('Did you mean "ssd"?')
   })
 
-  it('knows what a bus cannot do', () => {
+  it('rejects disk options that the bus does not support', () => {
     expect(checkBus('sata', new Map([['iothread', '1']]), 'disk')._unsafeUnwrapErr().message).to.contain('iothread')
     expect(checkBus('scsi', new Map([['iothread', '1']]), 'disk').isOk()).to.equal(true)
   })

@@ -64,7 +64,7 @@ describe('doctor: hardware', () => {
     ])
   })
 
-  it('reports what Ceph says of itself', () => {
+  it('reports the health status of Ceph', () => {
     expect(cephFindings(undefined, onNode)).to.deep.equal([])
     expect(cephFindings({status: 'HEALTH_OK', problems: []}, onNode)).to.deep.equal([])
     expect(brief(cephFindings({status: 'HEALTH_ERR', problems: ['1 full osd(s)']}, onNode))).to.deep.equal([
@@ -74,7 +74,7 @@ describe('doctor: hardware', () => {
 })
 
 describe('doctor: replications', () => {
-  it('are reported while they fail', () => {
+  it('doctor reports failing replications', () => {
     const run = {id: '100-0', vmid: 100, node: 'pve1', target: 'pve2', failures: 0}
     const error = 'no route to host'
     const runs = [run, {...run, failures: 2, error, syncedAt: NOW - 7_200_000}, {...run, failures: 1}]

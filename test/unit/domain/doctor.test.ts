@@ -63,7 +63,7 @@ const storage = (name: string, node: string, more: Partial<StorageOnNode> = {}):
 })
 
 describe('doctor: nodes', () => {
-  it('are on, and answer', () => {
+  it('doctor reports offline and unresponsive nodes', () => {
     const nodes = [
       {node: 'pve1', status: 'online'},
       {node: 'pve2', status: 'online'},
@@ -123,7 +123,7 @@ describe('doctor: nodes', () => {
       ['error no quorum: guests cannot be started or changed (1 of 3 votes, 2 needed)'],
     ],
   ] as const) {
-    it(`have quorum: ${title}`, () => {
+    it(`doctor checks the quorum: ${title}`, () => {
       const cluster = {name: 'lab', quorate, nodeCount: nodes.length, configVersion: 1}
       const found = quorumFindings({cluster, members: nodes}, new Map(), qdevice)
       expect(found.map(({evidence, message, severity}) => `${severity} ${message} (${evidence})`)).to.deep.equal(
@@ -155,14 +155,14 @@ describe('doctor: nodes', () => {
     [[400, 400], ['this machine: clock is 6m 40s behind the nodes']],
     [[], []],
   ] as const) {
-    it(`have the same time: ${offsets.join(', ') || 'none'}`, () => {
+    it(`doctor compares the node clocks: ${offsets.join(', ') || 'none'}`, () => {
       expect(clockFindings(times(...offsets)).map(({message, subject}) => `${subject}: ${message}`)).to.deep.equal(
         expected,
       )
     })
   }
 
-  it('have the same version', () => {
+  it('doctor compares the node versions', () => {
     const versions = (...all: readonly string[]) =>
       versionFindings(
         all.map((version, index) => ({node: `pve${index + 1}`, version})),
@@ -173,7 +173,7 @@ describe('doctor: nodes', () => {
     expect(versions('9.0.3', '8.4.14')).to.deep.equal(['pve2$ pve8to9 --full'])
   })
 
-  it('run their services', () => {
+  it('doctor reports stopped node services', () => {
     const service = (name: string, state: string, unitState = 'enabled') => ({service: name, state, unitState})
     const services = [
       service('corosync', 'dead'),
@@ -189,7 +189,7 @@ describe('doctor: nodes', () => {
     expect(found(false)).to.deep.equal(['error service corosync is not running', ...others])
   })
 
-  it('are described where they do not run', () => {
+  it('doctor describes the stopped services', () => {
     const down = {service: 'cron', state: 'dead', unitState: 'enabled'}
     const services = [down, {...down, description: 'Regular background programs'}]
     expect(serviceFindings([{node: 'pve1', services}], true).map(({evidence}) => evidence)).to.deep.equal([
@@ -197,14 +197,14 @@ describe('doctor: nodes', () => {
     ])
   })
 
-  it('cannot slip a command of their own into a fix', () => {
+  it('a node cannot inject a command into a fix', () => {
     const services = [{service: 'x;reboot', state: 'dead', unitState: 'enabled'}]
     expect(serviceFindings([{node: 'pve1', services}], true).map(({fix}) => fix)).to.deep.equal([
       "homelab proxmox api post '/nodes/pve1/services/x;reboot/start' --wait",
     ])
   })
 
-  it('get updates', () => {
+  it('doctor reports nodes that get no updates', () => {
     const source = (url: string, enabled = true) => ({path: '/etc/apt/x.list', index: 1, enabled, urls: [url]})
     const enterprise = 'https://enterprise.proxmox.com/debian/pve'
     const found = (sources: readonly PackageSource[], status = 'notfound', ...nodes: readonly string[]) =>
@@ -217,7 +217,7 @@ describe('doctor: nodes', () => {
     ])
   })
 
-  it('have certificates that are renewed in time', () => {
+  it('doctor reports certificates that expire soon', () => {
     const found = (file: string, days: number, issuer = '/CN=Proxmox Virtual Environment') =>
       brief(certificateFindings([{node: 'pve1', file, issuer, notAfter: daysAgo(-days)}], NOW, onNode)).flat()
     expect(found('pve-ssl.pem', 14)).to.deep.equal([])
@@ -236,7 +236,7 @@ describe('doctor: nodes', () => {
 describe('doctor: permissions', () => {
   const ALL = {'/': {'Sys.Audit': 1}, '/vms': {'VM.Audit': 1}, '/storage': {'Datastore.Allocate': 1}}
 
-  it('are enough to see everything', () => {
+  it('doctor reports permissions that hide part of the cluster', () => {
     expect(permissionFindings('a@pve!t', ALL, onNode)).to.deep.equal([])
     expect(seesVolumes({'/storage': {'Datastore.Audit': 1}})).to.be.false
     const user = {
@@ -247,7 +247,7 @@ describe('doctor: permissions', () => {
     expect(seesVolumes({...user, '/vms': {'VM.Backup': 1}})).to.be.false
   })
 
-  it('are granted to a token and its user', () => {
+  it('the suggested permissions go to a token and its user', () => {
     const fix = (login: string) => permissionFindings(login, {}, onNode).map((found) => found.fix)
     const grant = 'server$ pveum acl modify / --roles PVEAuditor,PVEDatastoreAdmin'
     expect(fix('a@pve!t')).to.deep.equal([`${grant} --users a@pve --tokens a@pve!t`])
@@ -262,7 +262,7 @@ describe('doctor: permissions', () => {
 })
 
 describe('doctor: storages', () => {
-  it('are there, and have space', () => {
+  it('doctor reports unavailable and full storages', () => {
     const storages = [
       {...storage('nas', 'pve3', {shared: true}), totalBytes: undefined as never},
       storage('nas', 'pve1', {shared: true, usedBytes: 970}),
@@ -280,7 +280,7 @@ describe('doctor: storages', () => {
     ])
   })
 
-  it('hold no disks without a guest', () => {
+  it('doctor reports disks without a guest', () => {
     const disk = (vmid: number, content = 'images') => ({volume: `nas:${vmid}/vm-${vmid}-disk-0.raw`, content, vmid})
     const nas = storage('nas', 'pve1', {shared: true, volumes: [disk(100), disk(999), disk(998, 'backup')]})
     expect(diskFindings(orphanedDisks([nas], [DB])).map(({fix}) => fix)).to.deep.equal([
@@ -290,7 +290,7 @@ describe('doctor: storages', () => {
 })
 
 describe('doctor: guests', () => {
-  it('have no locks that were left behind', () => {
+  it('doctor reports stale locks', () => {
     const lock = (one: Guest, code?: string): GuestLock => ({
       guest: one,
       lock: 'backup',
@@ -325,7 +325,7 @@ describe('doctor: guests', () => {
     storage('nas', 'pve2', {shared: true, volumes: undefined as never}),
   ]
 
-  it('have backups', () => {
+  it('doctor reports guests without backups', () => {
     expect(backups({storages: on(backup(100, 1), backup(101, 7))})).to.deep.equal([])
     expect(brief(backups({storages: on(backup(100, 1), backup(101, 9))}))).to.deep.equal([
       [
@@ -346,7 +346,7 @@ describe('doctor: guests', () => {
     ])
   })
 
-  it('have no verdict where a storage could not be listed', () => {
+  it('doctor gives no backup verdict if a storage could not be listed', () => {
     const storages = [
       storage('local', 'pve1'),
       {...storage('local', 'pve2'), available: false, volumes: undefined as never},
@@ -355,7 +355,7 @@ describe('doctor: guests', () => {
     expect(backups({nodes: new Set(['pve2'])}).map(({subject}) => subject)).to.deep.equal(['git'])
   })
 
-  it('are in a backup job', () => {
+  it('doctor reports guests without a backup job', () => {
     const storages = on(backup(100, 1), backup(101, 1))
     expect(brief(backups({storages, jobs: [{...job, enabled: false}]}))).to.deep.equal([
       [
@@ -370,7 +370,7 @@ describe('doctor: guests', () => {
     expect(backups({storages: on(), jobs: [], isCovered: ({vmid}) => vmid === 100})[0]?.subject).to.equal('git')
   })
 
-  it('have jobs that succeed', () => {
+  it('doctor reports failing backup jobs', () => {
     const run = (state: 'failed' | 'ok') => ({state, startedAt: daysAgo(1), upids: ['UPID:pve1:']})
     const jobs = [
       {...job, lastRun: run('failed')},
@@ -381,7 +381,7 @@ describe('doctor: guests', () => {
     expect(jobFindings(jobs).map(({fix}) => fix)).to.deep.equal(['homelab proxmox job run nightly'])
   })
 
-  it('are backed up to a storage that all their nodes have', () => {
+  it("doctor reports a backup storage that a guest's node lacks", () => {
     const pbs = storage('pbs', 'pve1', {shared: true, type: 'pbs'})
     const big = storage('big', 'pve1', {totalBytes: 9000})
     const local = [storage('local', 'pve1'), storage('local', 'pve2')]
@@ -394,7 +394,7 @@ describe('doctor: guests', () => {
     expect(chosen([DB, GIT], [big])).to.be.undefined
   })
 
-  it('have no unused disks', () => {
+  it('doctor reports unused disks', () => {
     const volume = 'nas:200/vm-200-disk-1.raw'
     const nas = storage('nas', 'pve1', {volumes: [{volume, content: 'rootdir', sizeBytes: 1024}]})
     const config = {rootfs: 'nas:200/vm-200-disk-0.raw,size=4G', unused0: volume}
@@ -409,7 +409,7 @@ describe('doctor: guests', () => {
     ])
   })
 
-  it('have no forgotten snapshots', () => {
+  it('doctor reports forgotten snapshots', () => {
     const snapshot = (name: string, days: number, more = {}) => ({
       name,
       createdAt: daysAgo(days),
@@ -437,7 +437,7 @@ describe('doctor: guests', () => {
     ])
   })
 
-  it('are where HA wants them', () => {
+  it('doctor reports guests that are not on their HA node', () => {
     const service = (id: string, state: string) => ({id, node: 'pve1', state})
     const services = [service('vm:100', 'error'), service('ct:200', 'started'), service('vm:101', 'fence')]
     const nodes = [{node: 'pve2', status: 'online', haState: 'maintenance'}] as const

@@ -55,7 +55,7 @@ describe('the journal of a drain', () => {
     expect(stepsToResume({node: 'home', steps} as never, [other])).to.deep.equal([])
   })
 
-  it('knows what is open, and what has to go back', () => {
+  it('the drain journal lists the open moves and the guests to return', () => {
     const steps = [
       {...SHUTDOWN, state: 'planned'},
       {...SHUTDOWN, vmid: 2, state: 'begun'},

@@ -27,7 +27,7 @@ const KIND: EntryKind = {
   },
 }
 
-describe('entries of the configuration', () => {
+describe('config entries', () => {
   const rows: readonly (readonly [string, Record<string, unknown>, object])[] = [
     [
       'in our words',
@@ -52,9 +52,10 @@ describe('entries of the configuration', () => {
     ],
   ]
   for (const [title, row, fields] of rows)
-    it(`are read ${title}`, () => expect(entryFrom(KIND, {thing: 7, ...row})).to.deep.equal({id: '7', ...fields}))
+    it(`entries are read ${title}`, () =>
+      expect(entryFrom(KIND, {thing: 7, ...row})).to.deep.equal({id: '7', ...fields}))
 
-  it('are written as the API takes them, without secrets', () => {
+  it("entries are written in the API's format, without secrets", () => {
     const until = new Date(90_061_999)
     const given = {on: true, enabled: true, members: 'a,b', addresses: ['x', 'y'], 'max-restart': 0, until, token: 't'}
     expect(parametersOf(KIND, given)).to.deep.equal({
@@ -68,13 +69,13 @@ describe('entries of the configuration', () => {
     expect(parametersOf(KIND, {on: false, enabled: false})).to.deep.equal({enable: '0', disable: '1'})
   })
 
-  it('repeat at a change what the API needs again', () =>
+  it('an entry update repeats the fields that the API requires', () =>
     expect(repeatedFrom(KIND, {id: '7', addresses: ['x'], maxRestart: 2, comment: 'c'})).to.deep.equal({
       mailto: ['x'],
       max_restart: '2',
     }))
 
-  it('have paths whose values stay one part each', () => {
+  it("each value in an entry's path stays one segment", () => {
     expect(namesIn('/a/{user-id}/b/{name}')).to.deep.equal(['user-id', 'name'])
     expect(fillPath('/a/{user-id}/b/{name}', {'user-id': 'x/../y', name: 5})).to.equal('/a/x%2F..%2Fy/b/5')
     expect(fillPath('/a/{none}', {})).to.equal('/a/')

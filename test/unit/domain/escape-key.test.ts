@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {beforeKey, nameOfEscapeKey, parseEscapeKey} from '../../../src/domain/shell/terminal.js'
 
 describe('the key that leaves a console', () => {
-  it('is a control key, or none', () => {
+  it('the escape key is a control key, or none', () => {
     for (const [text, byte, name] of [
       ['ctrl-]', 0x1d, 'Ctrl-]'],
       ['^]', 0x1d, 'Ctrl-]'],
@@ -20,7 +20,7 @@ describe('the key that leaves a console', () => {
       expect(parseEscapeKey(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
   })
 
-  it('ends what is typed where it is pressed', () => {
+  it('the escape key ends the input where it is pressed', () => {
     const text = ({before, found}: ReturnType<typeof beforeKey>) => [Buffer.from(before).toString(), found]
     expect(text(beforeKey(Buffer.from('ab\u001Dcd'), 0x1d))).to.deep.equal(['ab', true])
     expect(text(beforeKey(Buffer.from('abcd'), 0x1d))).to.deep.equal(['abcd', false])

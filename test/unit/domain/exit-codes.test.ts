@@ -23,7 +23,7 @@ const CONTRACT: Record<number, string> = {
 }
 
 describe('exit codes', () => {
-  it('are those of the contract', () => {
+  it('the exit codes match the CLI contract', () => {
     const codes = Object.fromEntries(exitCodeTable().map(({code, kinds}) => [code, kinds.join(' ')]))
     expect(codes).to.deep.equal({0: '', ...CONTRACT})
   })

@@ -41,7 +41,7 @@ const chosen = (request: AddressFilter = {}, interfaces = inside) =>
   chooseAddresses(interfaces, cards, 'agent', request).map(({address}) => address)
 
 describe('cardsOf', () => {
-  it('reads the cards of a VM by number, with their static addresses', () => {
+  it("reads a VM's NICs in order, with their static addresses", () => {
     expect(cards).to.deep.equal([
       {net: 'net0', mac: 'BC:24:11:00:00:01', addresses: ['192.0.2.5/24']},
       {net: 'net1', mac: 'BC:24:11:00:00:02', addresses: ['2001:db8:1::5/64']},
@@ -49,7 +49,7 @@ describe('cardsOf', () => {
     ])
   })
 
-  it('reads those of a container, with the name they have inside', () => {
+  it("reads a container's NICs with their interface names", () => {
     const net0 = 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:02:01,ip=192.0.2.9/24,gw=192.0.2.1,ip6=dhcp,type=veth'
     expect(cardsOf('lxc', {net0})).to.deep.equal([
       {net: 'net0', mac: 'BC:24:11:00:02:01', interface: 'eth0', addresses: ['192.0.2.9/24']},
@@ -58,7 +58,7 @@ describe('cardsOf', () => {
 })
 
 describe('chooseAddresses', () => {
-  it('puts the first card first, IPv4 before IPv6, public before local, and what is no card last', () => {
+  it('addresses are ordered by NIC, IPv4 before IPv6, public before local, and other interfaces last', () => {
     expect(chosen()).to.deep.equal([
       '192.0.2.5',
       '2001:db8::5',
@@ -69,7 +69,7 @@ describe('chooseAddresses', () => {
     ])
   })
 
-  it('uses of what a guest says only what is an address', () => {
+  it('ignores invalid addresses from a guest', () => {
     const said = ['2001:db8::1% -oProxyCommand=touch x \u001B]0;T\u0007', '192.0.2.1 -oX=y', '$(id)', '192.0.2.7/x y']
     const found = chooseAddresses([{name: 'eth0', addresses: said}], [], 'agent')
     expect(found.map(({address, prefixLength}) => [address, prefixLength])).to.deep.equal([
@@ -78,7 +78,7 @@ describe('chooseAddresses', () => {
     ])
   })
 
-  it('finds the card by its hardware address, not by the place or name of the interface', () => {
+  it('matches a NIC by its MAC address, not by the position or name of the interface', () => {
     expect(chooseAddresses(inside, cards, 'agent', {net: 'net1'})[0]).to.deep.equal({
       address: '198.51.100.9',
       family: 4,
@@ -90,7 +90,7 @@ describe('chooseAddresses', () => {
     })
   })
 
-  it('finds an address by its network, also on an interface that is no card', () => {
+  it('finds an address by its network, even on a virtual interface', () => {
     expect(chosen({cidr: parseCidr('198.51.100.0/24')!})).to.deep.equal(['198.51.100.9'])
     expect(chosen({cidr: parseCidr('100.64.0.0/10')!})).to.deep.equal(['100.64.0.1'])
     expect(chosen({cidr: parseCidr('172.16.0.0/12')!})).to.deep.equal([])
@@ -102,12 +102,12 @@ describe('chooseAddresses', () => {
     expect(chosen({cidr: parseCidr('fe80::/10')!})).to.deep.equal(['fe80::be24:11ff:fe00:1', 'fe80::be24:11ff:fe00:2'])
   })
 
-  it('takes a bridge that a card is part of for the card', () => {
+  it('a bridge that contains a NIC counts as that NIC', () => {
     const bridged = [{name: 'br-0123456789ab', mac: 'BC:24:11:00:00:01', addresses: ['192.0.2.77/24']}]
     expect(chosen({net: 'net0'}, bridged)).to.deep.equal(['192.0.2.77'])
   })
 
-  it('takes the static addresses of the configuration as they are', () => {
+  it('uses the static addresses of the configuration unchanged', () => {
     expect(chooseAddresses(configuredInterfaces(cards), cards, 'config')).to.deep.equal([
       {address: '192.0.2.5', family: 4, prefixLength: 24, mac: 'BC:24:11:00:00:01', net: 'net0', source: 'config'},
       {address: '2001:db8:1::5', family: 6, prefixLength: 64, mac: 'BC:24:11:00:00:02', net: 'net1', source: 'config'},
@@ -134,7 +134,7 @@ describe('chooseAddresses', () => {
     {requiredKeys: []},
   )
 
-  it('never gives what was not wished for, nor an address the guest has not', () => {
+  it('returns only addresses that match the request and that the guest has', () => {
     fc.assert(
       fc.property(fc.array(someInterface, {maxLength: 6}), request, (interfaces, wished) => {
         const all = new Set(interfaces.flatMap(({addresses}) => addresses))

@@ -8,7 +8,7 @@ import {
 } from '../../../src/domain/guest-config/config.js'
 
 describe('guest configuration', () => {
-  it('is read as what its values are, whatever type the release sends', () => {
+  it('config values get their real types, whatever type the release sends', () => {
     const fields = {
       digest: 'x',
       snaptime: 1,
@@ -40,7 +40,7 @@ describe('guest configuration', () => {
     )
   })
 
-  it('is sent as Proxmox VE takes it', () => {
+  it("config values are sent in Proxmox VE's format", () => {
     expect(wireValue('qemu', 'onboot', 'yes')._unsafeUnwrap()).to.equal('1')
     expect(wireValue('qemu', 'onboot', 'OFF')._unsafeUnwrap()).to.equal('0')
     expect(wireValue('qemu', 'cpulimit', '1.5')._unsafeUnwrap()).to.equal('1.5')
@@ -71,7 +71,7 @@ describe('guest configuration', () => {
     })
   }
 
-  it('is compared without what tells two guests apart, and without the identifiers of one', () => {
+  it('config comparison ignores guest-specific identifiers', () => {
     const web = {
       name: 'web',
       cores: 2,

@@ -23,7 +23,7 @@ function settings(now: Record<string, string>, next: Record<string, string> = no
 }
 
 describe('disks of guests', () => {
-  it('read a line of a configuration', () => {
+  it('parses a disk line of a configuration', () => {
     expect(
       readDisk('qemu', 'scsi0', 'local-lvm:vm-100-disk-0,size=32G,ssd=1,discard=on,iops_rd=500,backup=0'),
     ).to.deep.equal({
@@ -56,13 +56,13 @@ describe('disks of guests', () => {
     ['lxc', 'rootfs', 'tank:subvol-200-disk-0,size=8G', 'rootfs', 'subvol'],
     ['lxc', 'mp1', '/srv/media,mp=/media', 'bind', undefined],
   ] as const) {
-    it(`know ${key}: ${value} as ${kind}`, () => {
+    it(`classifies ${key}: ${value} as ${kind}`, () => {
       const disk = readDisk(type, key, value)
       expect([disk.kind, disk.format]).to.deep.equal([kind, format])
     })
   }
 
-  it('are listed in order, with what waits', () => {
+  it('disks are listed in order, with pending changes', () => {
     const list = disksOf(
       'qemu',
       settings(
@@ -81,32 +81,32 @@ describe('disks of guests', () => {
     expect(list[2]?.next?.options).to.deep.equal({ssd: true})
   })
 
-  it('are named when another is asked for', () => {
+  it('an unknown disk lists the existing ones', () => {
     const failed = requireDisk(vm, settings({scsi0: 's:v', name: 'x'}), 'scsi1')._unsafeUnwrapErr()
     expect(failed).to.deep.include({kind: 'not-found', details: {disk: 'scsi1', disks: ['scsi0']}})
     expect(requireDisk(vm, settings({memory: '512'}), 'memory').isErr()).to.equal(true)
   })
 
-  it('are found by their volume, attached before unused', () => {
+  it('a disk is found by its volume, attached before unused', () => {
     expect(diskWithVolume('qemu', settings({scsi0: 's:v,size=1G', unused0: 's:v'}), 's:v')?.key).to.equal('scsi0')
     expect(diskWithVolume('qemu', settings({scsi0: 's:w'}, {scsi0: 's:v'}), 's:v')?.key).to.equal('scsi0')
   })
 
-  describe('get a place', () => {
+  describe('slots for new disks', () => {
     const place = (guest: Guest, now: Record<string, string>, desired?: string, next = now) =>
       freeDiskSlot(guest, settings(now, next), desired).match(
         (slot) => slot,
         ({kind}) => `failed: ${kind}`,
       )
 
-    it('where the others are, else on scsi', () => {
+    it('a new disk uses the bus of the other disks, or else SCSI', () => {
       expect(place(vm, {})).to.equal('scsi0')
       expect(place(vm, {virtio0: 's:v'})).to.equal('virtio1')
       expect(place(vm, {ide0: 's:v', ide2: 'none,media=cdrom'})).to.equal('scsi0')
       expect(place(container, {rootfs: 's:v', mp0: 's:w', mp2: 's:x'})).to.equal('mp1')
     })
 
-    it('on the bus or at the place that is asked for', () => {
+    it('a new disk uses the requested bus or slot', () => {
       expect(place(vm, {scsi0: 's:v'}, 'sata')).to.equal('sata0')
       expect(place(vm, {scsi0: 's:v'}, 'scsi30')).to.equal('scsi30')
       expect(place(vm, {scsi0: 's:v'}, 'scsi0')).to.equal('failed: already-exists')
@@ -115,17 +115,17 @@ describe('disks of guests', () => {
       expect(place(container, {}, 'scsi0')).to.equal('failed: usage')
     })
 
-    it('not where something waits to come or to go', () => {
+    it('a new disk avoids slots with pending changes', () => {
       expect(place(vm, {scsi0: 's:v', scsi1: 's:w'}, undefined, {scsi0: 's:v', scsi2: 's:x'})).to.equal('scsi3')
     })
 
-    it('unless all are taken', () => {
+    it('a new disk fails if all slots are taken', () => {
       const full = Object.fromEntries(['ide0', 'ide1', 'ide2', 'ide3'].map((key) => [key, `s:${key}`]))
       expect(place(vm, full, 'ide')).to.equal('failed: no-capacity')
     })
   })
 
-  it('go to a place of the same kind in another guest', () => {
+  it('a reassigned disk gets a slot of the same kind in the other guest', () => {
     const receiver = settings({scsi0: 's:v', mp0: 's:w,mp=/data/', unused0: 's:x', efidisk0: 's:y'})
     const place = (guest: Guest, key: string, value: string, desired?: string) =>
       slotForReassignedDisk(
@@ -147,14 +147,14 @@ describe('disks of guests', () => {
     expect(place(container, 'mp0', 's:z,mp=/data')).to.equal('failed: already-exists')
   })
 
-  it('share no mount path, however it is written', () => {
+  it('two mount points cannot share a path, however it is written', () => {
     const held = settings({rootfs: 's:v', mp1: 's:w,mp=/data/'})
     expect(diskMountedAt(held, '/data')?.key).to.equal('mp1')
     expect(diskMountedAt(held, '/')?.key).to.equal('rootfs')
     expect(diskMountedAt(held, '/dat')).to.equal(undefined)
   })
 
-  it('count what is unused', () => {
+  it('counts the unused disks', () => {
     expect(freeUnused(settings({unused0: 's:v', unused2: 's:w'}))).to.equal('unused1')
   })
 
@@ -165,6 +165,6 @@ describe('disks of guests', () => {
     [2 ** 20 + 1, '1025K'],
     [1, '1K'],
   ] as const) {
-    it(`tell Proxmox VE ${bytes} bytes as ${text}`, () => expect(proxmoxSize(bytes)).to.equal(text))
+    it(`${bytes} bytes are sent to Proxmox VE as ${text}`, () => expect(proxmoxSize(bytes)).to.equal(text))
   }
 })

@@ -20,7 +20,7 @@ function settings(now: Record<string, string>, next: Record<string, string> = no
 }
 
 describe('NICs of guests', () => {
-  it('read a line of a configuration', () => {
+  it('parses a NIC line of a configuration', () => {
     expect(
       readNic(
         'qemu',
@@ -55,7 +55,7 @@ describe('NICs of guests', () => {
       .and.not.have.property('mac')
   })
 
-  it('keep all that is not changed', () => {
+  it('a NIC change keeps all other settings', () => {
     const before = 'virtio=BC:24:11:00:00:01,bridge=vmbr0,host-tunnel=1,queues=4,tag=20'
     const changed = withNetOptions(netOptions('qemu', before), {tag: undefined, bridge: 'vmbr1'})
     expect(netValue(changed, 'qemu')).to.equal('virtio=BC:24:11:00:00:01,bridge=vmbr1,host-tunnel=1,queues=4')
@@ -63,7 +63,7 @@ describe('NICs of guests', () => {
     expect(netValue(withNetOptions(netOptions('lxc', inside), {tag: '7'}), 'lxc')).to.equal(`${inside},tag=7`)
   })
 
-  it('get a number and a name of their own', () => {
+  it('a new NIC gets a unique number and name', () => {
     const held = settings({net0: 'name=eth0', net2: 'name=eth1'}, {net0: 'name=eth2', net1: 'name=eth3'})
     expect(freeNic(vm, held)._unsafeUnwrap()).to.equal('net3')
     expect(freeInterface(held)).to.equal('eth4')
@@ -71,7 +71,7 @@ describe('NICs of guests', () => {
     expect(freeNic(vm, full)._unsafeUnwrapErr().kind).to.equal('no-capacity')
   })
 
-  it('are listed by number, with what waits', () => {
+  it('NICs are listed by number, with pending changes', () => {
     const list = nicsOf('qemu', settings({net10: 'virtio', net2: 'virtio', name: 'x'}, {net2: 'virtio,tag=3'}))
     expect(list.map(({key, pending}) => [key, pending])).to.deep.equal([
       ['net2', 'change'],

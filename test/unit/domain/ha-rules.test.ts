@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {haObstacle, haPreference, readHaResources, readNodePriorities} from '../../../src/domain/placement/ha-rules.js'
 
 describe('HA rules', () => {
-  it('are read as Proxmox VE writes them', () => {
+  it("HA rules are parsed in Proxmox VE's format", () => {
     expect([...readNodePriorities('pve1:2, pve2;pve3:0')]).to.deep.equal([
       ['pve1', 2],
       ['pve2', 0],
@@ -42,7 +42,7 @@ describe('HA rules', () => {
     })
   }
 
-  it('prefer nodes by the place of their priority, and say nothing of other guests', () => {
+  it('HA rules rank nodes by priority, and do not affect other guests', () => {
     const liking = ['a', 'b', 'c', 'd'].map((node) => haPreference(100, node, rules(false)))
     expect(liking).to.deep.equal([0.5, 1, 1, 0])
     expect(haPreference(101, 'a', rules(false))).to.equal(undefined)

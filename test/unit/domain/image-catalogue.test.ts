@@ -19,7 +19,7 @@ const own: CloudImage = {
 }
 
 describe('the catalogue of images', () => {
-  it('has all distributions, each from its own server, over TLS, with a checksum beside it', () => {
+  it('the image catalog gets each distribution from its own server, over TLS, with a checksum', () => {
     const images = officialImages()
     const families = new Set(images.map(({name}) => name.replace(/-.*/, '')))
     expect([...families].sort()).to.deep.equal(['alma', 'alpine', 'debian', 'fedora', 'opensuse', 'rocky', 'ubuntu'])
@@ -35,14 +35,14 @@ describe('the catalogue of images', () => {
     }
   })
 
-  it('lists the own ones too, which go before the others of their name', () => {
+  it('configured images are listed, and override built-in ones with the same name', () => {
     const catalogue = imageCatalogue({'debian-13': own, 'a-1': {...own, name: 'a-1'}})
     expect(catalogue).to.have.length(officialImages().length + 1)
     expect(catalogue[0]?.name).to.equal('a-1')
     expect(imageNamed(catalogue, 'debian-13')._unsafeUnwrap()).to.equal(own)
   })
 
-  it('tells what was meant', () => {
+  it('an unknown image name gets a suggestion', () => {
     const {details, hint, kind} = imageNamed(officialImages(), 'ubuntu-24.40')._unsafeUnwrapErr()
     expect(kind).to.equal('not-found')
     expect(hint).to.contain('Did you mean "ubuntu-24.04"?')

@@ -4,7 +4,7 @@ import net from 'node:net'
 import {contains, isLinkLocal, isLoopback, isUnicast, parseCidr, parseIp} from '../../../src/domain/text/ip-address.js'
 
 describe('parseIp', () => {
-  it('takes for an address what the operating system takes for one', () => {
+  it('accepts the same addresses as the operating system', () => {
     const odd = fc.constantFrom(
       '1.2.3',
       '1.2.3.4.5',
@@ -48,7 +48,7 @@ describe('parseCidr', () => {
     }
   })
 
-  it('says who lies in a network as node:net does', () => {
+  it('network membership agrees with node:net', () => {
     fc.assert(
       fc.property(fc.ipV4(), fc.ipV4(), fc.integer({min: 0, max: 32}), (network, address, prefix) => {
         const list = new net.BlockList()
@@ -63,8 +63,8 @@ describe('parseCidr', () => {
   })
 })
 
-describe('kinds of addresses', () => {
-  it('are told by their networks', () => {
+describe('address types', () => {
+  it('address types are derived from their networks', () => {
     const ip = (text: string) => parseIp(text)!
     expect(isLoopback(ip('127.8.0.1'))).to.equal(true)
     expect(isLoopback(ip('::1'))).to.equal(true)

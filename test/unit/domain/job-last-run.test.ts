@@ -15,7 +15,7 @@ const task = (node: string, startedAt: string, more: Partial<TaskSummary> = {}):
 const nightly = {id: 'nightly', schedule: '02:00'}
 
 describe('the last run of a job', () => {
-  it('is found by the clock of the nodes, with the worst result of all nodes', () => {
+  it("a job's last run is found by the nodes' clock, with the worst result of all nodes", () => {
     const tasks = [
       task('b', '2026-01-10T12:00:00.000Z', {state: 'failed'}),
       task('b', '2026-01-10T01:00:20.000Z', {state: 'failed'}),
@@ -30,7 +30,7 @@ describe('the last run of a job', () => {
     expect(lastRuns([nightly], tasks, 'UTC').size).to.equal(0)
   })
 
-  it('has one task a node, which begin together', () => {
+  it('a job run has one task per node, all started together', () => {
     const upids = (...tasks: TaskSummary[]) => lastRuns([nightly], tasks, 'UTC').get('nightly')?.upids.length
     const first = task('a', '2026-01-10T02:00:05.000Z')
     expect(upids(task('b', '2026-01-10T02:01:20.000Z'), first)).to.equal(2)
@@ -40,7 +40,7 @@ describe('the last run of a job', () => {
     expect(upids(task('a', '2026-01-10T02:01:30.000Z'))).to.equal(undefined)
   })
 
-  it('is nobody else’s backup, and not that of another job', () => {
+  it("a job's last run excludes manual backups and other jobs", () => {
     const at = '2026-01-10T02:00:05.000Z'
     const found = (jobs: Parameters<typeof lastRuns>[0], more: Partial<TaskSummary> = {}) =>
       [...lastRuns(jobs, [task('a', at, more)], 'UTC').keys()].join(' ')

@@ -8,7 +8,7 @@ const CLUSTER = '/cluster/firewall'
 const NODE = '/nodes/{node}/firewall'
 const GUEST = '/nodes/{node}/qemu/{vmid}/firewall'
 
-describe('changes of the firewall that can lock somebody out', () => {
+describe('firewall changes that can lock the user out', () => {
   for (const [title, kind, base, action, parameters, whenOn, whenOff] of [
     ['the cluster firewall is switched on', FIREWALL_OPTIONS, CLUSTER, 'change', {enable: '1'}, false, true],
     ['the cluster firewall is switched off', FIREWALL_OPTIONS, CLUSTER, 'change', {enable: '0'}, false, false],

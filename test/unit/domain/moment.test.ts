@@ -3,7 +3,7 @@ import {momentAt, parseMoment} from '../../../src/domain/time/moment.js'
 
 const NOW = Date.parse('2026-11-21T12:00:00Z')
 
-describe('moments', () => {
+describe('parsing times', () => {
   for (const [text, iso] of [
     ['90s', '2026-11-21T11:58:30.000Z'],
     ['2d', '2026-11-19T12:00:00.000Z'],
@@ -17,7 +17,7 @@ describe('moments', () => {
     })
   }
 
-  it('takes a date without a zone for one of the own clock', () => {
+  it('a date without a zone is local time', () => {
     expect(momentAt(parseMoment('2026-01-31')._unsafeUnwrap(), NOW)).to.deep.equal(new Date(2026, 0, 31))
     expect(momentAt(parseMoment('2026-01-31T23:59')._unsafeUnwrap(), NOW)).to.deep.equal(new Date(2026, 0, 31, 23, 59))
   })

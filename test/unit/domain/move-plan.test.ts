@@ -61,8 +61,8 @@ const onSsd = {
   },
 }
 
-describe('plans that empty nodes', () => {
-  it('counts what guests are configured with, up to 90 % of a node', () => {
+describe('drain plans', () => {
+  it('a plan counts the configured memory of guests, up to 90% of a node', () => {
     const nodes = [node('a', 32), node('b', 20)]
     expect(targets(cluster(nodes, [vm(1, 'a', 10), vm(2, 'b', 8)]))).to.deep.equal({1: 'b'})
     const plan = planMoves(cluster(nodes, [vm(1, 'a', 11), vm(2, 'b', 8)]), options())
@@ -72,7 +72,7 @@ describe('plans that empty nodes', () => {
     )
   })
 
-  it('packs tightly where by score something would be left over', () => {
+  it('a plan packs tightly if scoring would leave a guest over', () => {
     // 18 GiB for 22 GiB of room: 6 and 4 have to share the smaller node.
     const nodes = [node('a', 64), node('b', 10), node('c', 12)]
     const facts = cluster(nodes, [vm(1, 'a', 6), vm(2, 'a', 5), vm(3, 'a', 3), vm(4, 'a', 4)])
@@ -81,7 +81,7 @@ describe('plans that empty nodes', () => {
     expect(plan.moves).to.have.length(4)
   })
 
-  it('says what is done with those that cannot move', () => {
+  it('a plan states what happens to guests that cannot move', () => {
     const facts = cluster(
       [node('a', 32), node('b', 32)],
       [vm(1, 'a', 4, onSsd), vm(2, 'a', 4), vm(3, 'a', 4, {status: 'stopped'})],
@@ -99,7 +99,7 @@ describe('plans that empty nodes', () => {
     expect(targets(facts, {stopped: 'move', blocked: 'leave'})).to.have.keys('2', '3')
   })
 
-  it('copies local disks where that is allowed, as long as there is room for them', () => {
+  it('a plan copies local disks if allowed and there is free space', () => {
     const facts = cluster([node('a', 32), node('b', 32), node('c', 16)], [vm(1, 'a', 1, onSsd), vm(2, 'a', 1, onSsd)])
     const policy = {...PLACEMENT_POLICY, localDisks: true}
     // 8 GiB each, and 10 GiB on either node.
@@ -111,7 +111,7 @@ describe('plans that empty nodes', () => {
     expect(planMoves(facts, options({policy: mapped})).moves).to.have.length(2)
   })
 
-  it('knows which local disks cannot be copied, for they have snapshots', () => {
+  it('a plan does not copy local disks that have snapshots', () => {
     const nodes = [node('a', 32), node('b', 32)]
     const policy = {...PLACEMENT_POLICY, localDisks: true}
     const blocked = (type: 'lxc' | 'qemu', status: 'running' | 'stopped', config: object) => {
@@ -140,7 +140,7 @@ describe('plans that empty nodes', () => {
     expect(reason({ide2: 'ssd:iso/debian.iso,media=cdrom'})).to.equal('ide2 uses a file on local storage ssd')
   })
 
-  it('takes cloud-init drives along wherever they are', () => {
+  it('cloud-init drives move with their guest from any storage', () => {
     const drive = {scsi0: 'nas:1/vm-1-disk-0.qcow2', ide2: 'ssd:vm-1-cloudinit,media=cdrom,size=4M'}
     const facts = cluster([node('a', 32), node('b', 32)], [vm(1, 'a', 1, {needs: guestNeeds('qemu', drive)})])
     const [move] = planMoves(facts, options()).moves
@@ -159,7 +159,7 @@ describe('plans that empty nodes', () => {
     expect(planMoves(held({status: 'paused'}), options({blocked: 'leave'})).possible).to.equal(true)
   })
 
-  it('moves together what HA keeps together, and never to where something is kept apart', () => {
+  it('a plan respects HA affinity and anti-affinity rules', () => {
     const guests = [vm(1, 'a', 6), vm(2, 'a', 6), vm(3, 'a', 2), vm(4, 'b', 1)]
     const facts = cluster([node('a', 64), node('b', 20), node('c', 16)], guests, {
       resourceAffinities: [
@@ -174,7 +174,7 @@ describe('plans that empty nodes', () => {
     expect(at.get(3)?.to).to.equal('c')
   })
 
-  it('knows where HA would take a guest back to', () => {
+  it('a plan detects guests that HA would move back', () => {
     const ha = {ha: {failback: true}}
     const rules = {
       nodeAffinities: [
@@ -229,7 +229,7 @@ describe('plans that empty nodes', () => {
       expect(why).to.contain('HA rule home keeps it on a')
     })
 
-    it('does not go on with a migration that HA does now', () => {
+    it('a plan does not continue a migration that HA has taken over', () => {
       const step = {type: 'qemu', to: 'b', manner: 'online', memoryBytes: GIB, state: 'planned'} as const
       const kept = [1, 2].map((vmid): DrainStep => ({action: 'move', vmid, ...step}))
       expect(drain({}, true, kept)).to.deep.include({byHa: [1], moves: [2]})
@@ -259,7 +259,7 @@ describe('plans that empty nodes', () => {
   })
 })
 
-describe('what a configuration asks of a node', () => {
+describe('node requirements of a configuration', () => {
   it('reads disks, bridges, mapped devices, and what ties the guest to its node', () => {
     expect(
       guestNeeds('qemu', {
@@ -297,7 +297,7 @@ describe('what a configuration asks of a node', () => {
   })
 })
 
-describe('plans that bring guests home', () => {
+describe('return plans', () => {
   for (const [why, where, guest, started] of [
     ['there is room', {}, {}, true],
     ['it runs already', {}, {status: 'running'}, false],
@@ -320,7 +320,7 @@ describe('plans that bring guests home', () => {
     })
   }
 
-  it('finds the order in which two full nodes change guests over a third', () => {
+  it('a plan swaps guests between two full nodes through a third', () => {
     const nodes = [node('a', 10), node('b', 10), node('c', 10)]
     const policy = {...PLACEMENT_POLICY, memoryCeiling: 1}
     // 1 (8) belongs on b, where 2 (8) is, which belongs on c.
@@ -341,7 +341,7 @@ describe('plans that bring guests home', () => {
     expect(plan.gone).to.deep.equal([9])
   })
 
-  it('does not send guests past each other that belong together', () => {
+  it('a plan never separates guests that belong together', () => {
     const together = {name: 'pair', affinity: 'positive' as const, vmids: new Set([1, 2])}
     const facts = cluster([node('a', 10), node('b', 10)], [vm(1, 'a', 1), vm(2, 'b', 1)], {
       resourceAffinities: [together],
@@ -357,7 +357,7 @@ describe('plans that bring guests home', () => {
     ])
   })
 
-  it('names a swap that has no order, and starts what was shut down', () => {
+  it('a plan reports an impossible swap, and starts the guests that were shut down', () => {
     const nodes = [node('a', 10), node('b', 10), node('c', 10)]
     const policy = {...PLACEMENT_POLICY, memoryCeiling: 1}
     const facts = cluster(nodes, [
@@ -382,8 +382,8 @@ describe('plans that bring guests home', () => {
   })
 })
 
-describe('a plan that is looked at again', () => {
-  it('names what stands in its way, once for guests that move together', () => {
+describe('rechecking a plan', () => {
+  it('a recheck names the obstacles, once for guests that move together', () => {
     const facts = cluster([node('a', 16), node('b', 8)], [vm(1, 'a', 4), vm(2, 'a', 4), vm(3, 'b', 4)])
     const obstacles = (...moves: Parameters<typeof planObstacles>[2]) =>
       planObstacles(facts, 'a', moves, {...PLACEMENT_POLICY, memoryCeiling: 1})
@@ -397,8 +397,8 @@ describe('a plan that is looked at again', () => {
   })
 })
 
-describe('plans that even out', () => {
-  it('moves few guests, and none for little', () => {
+describe('rebalance plans', () => {
+  it('a rebalance moves few guests, and none for a small gain', () => {
     const facts = cluster([node('a', 100), node('b', 100)], [vm(1, 'a', 40), vm(2, 'a', 20), vm(3, 'a', 1)])
     const plan = planRebalance(facts, {policy: PLACEMENT_POLICY, maxMoves: 1})
     expect(plan.moves.map(({to, vmid}) => [vmid, to])).to.deep.equal([[1, 'b']])
@@ -409,7 +409,7 @@ describe('plans that even out', () => {
 })
 
 describe('an explanation', () => {
-  it('says which part decided', () => {
+  it('an explanation names the deciding score component', () => {
     const nodes = [node('a', 32), node('b', 34), node('c', 33)]
     const web = (vmid: number, on: string) => vm(vmid, on, 1, {name: `web-${vmid}`})
     const facts = cluster(nodes, [web(1, 'b'), web(2, 'b'), web(3, 'b')])
@@ -421,7 +421,7 @@ describe('an explanation', () => {
     expect(placementReason(stay)).to.equal('current node among 3 eligible nodes')
   })
 
-  it('says of a node that is off just that, as where it is named', () => {
+  it('an explanation reports an offline node only as offline', () => {
     const facts = cluster([node('a', 32), node('b', 34, {status: 'offline'}), node('c', 33)], [vm(1, 'a', 1, onSsd)])
     const {rejected} = explainGuest(facts, facts.guests[0]!, PLACEMENT_POLICY)
     expect(rejected[0]).to.deep.equal({node: 'b', reason: 'offline'})

@@ -6,7 +6,7 @@ import {shellWord} from '../../../src/domain/text/shell-words.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 
 describe('native commands', () => {
-  it("writes a line of the guest's own tool", () => {
+  it('prints a qm or pct command for a guest', () => {
     expect(guestCommand('qemu', 'shutdown', [100], {timeout: 60, forceStop: true})).to.equal(
       'qm shutdown 100 --timeout 60 --forceStop 1',
     )
@@ -25,14 +25,14 @@ describe('native commands', () => {
     )
   })
 
-  it('writes any call as pvesh, a list as repeated options', () => {
+  it('prints any call as pvesh, with lists as repeated options', () => {
     expect(pveshCommand('post', '/nodes/pve1/qemu/100/agent/exec', {command: ['ls', '-l', 'a b']})).to.equal(
       "pvesh create /nodes/pve1/qemu/100/agent/exec --command ls --command -l --command 'a b'",
     )
     expect(pveshCommand('put', '/pools', {poolid: 'lab'})).to.equal('pvesh set /pools --poolid lab')
   })
 
-  it('quotes what a shell would take apart', () => {
+  it('quotes shell metacharacters', () => {
     const texts = [
       '',
       'a b',

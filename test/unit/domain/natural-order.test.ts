@@ -17,14 +17,14 @@ describe('natural order', () => {
     ).to.deep.equal([9, 10, 100, undefined, null])
   })
 
-  it('sorts no before yes, and tells apart what is spelled in two ways', () => {
+  it('sorts false before true, and distinguishes different spellings', () => {
     expect([true, false, true].sort(naturalOrder)).to.deep.equal([false, true, true])
     expect(['a01', 'a1'].sort(naturalOrder)).to.deep.equal(['a01', 'a1'])
     expect(naturalOrder('a1', 'a01')).to.be.above(0)
     expect(naturalOrder(undefined, null)).to.equal(0)
   })
 
-  it('is an order: antisymmetric and transitive', () => {
+  it('natural order is antisymmetric and transitive', () => {
     const value = fc.oneof(fc.string(), fc.nat(), fc.constant(undefined))
     fc.assert(
       fc.property(value, value, value, (a, b, c) => {

@@ -6,7 +6,7 @@ const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
   netValue(parseNetSpec(text, type)._unsafeUnwrap(), type)
 const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => parseNetSpec(text, type)._unsafeUnwrapErr()
 
-describe('a NIC as people write it', () => {
+describe('NIC specifications', () => {
   const desired: readonly (readonly [string, string])[] = [
     ['bridge=vmbr0', 'virtio,bridge=vmbr0'],
     ['vmbr0', 'virtio,bridge=vmbr0'],
@@ -18,7 +18,7 @@ describe('a NIC as people write it', () => {
   ]
   for (const [text, native] of desired) it(`${text} is ${native}`, () => expect(value(text)).to.equal(native))
 
-  it('knows the options of containers', () => {
+  it('parses the NIC options of containers', () => {
     expect(value('name=eth0,bridge=vmbr0,ip=192.0.2.53/24,gateway=192.0.2.1,ip6=auto', 'lxc')).to.equal(
       'name=eth0,bridge=vmbr0,ip=192.0.2.53/24,gw=192.0.2.1,ip6=auto',
     )
@@ -38,7 +38,7 @@ describe('a NIC as people write it', () => {
   for (const [text, type, message] of refused)
     it(`refuses "${text}"`, () => expect(refusal(text, type).message).to.match(message))
 
-  it('says what is possible in the words that were used', () => {
+  it("an invalid NIC lists the valid options in the user's terms", () => {
     const failed = parseNetSpec('vmbr0,vlan=5000', 'qemu')._unsafeUnwrapErr()
     expect(failed.message).to.contain('invalid value "5000" for "vlan"')
     expect(failed.hint).to.equal('Use a number from 1 to 4094')

@@ -20,8 +20,8 @@ const net = (text: string) => parseNetSpec(text, 'lxc')._unsafeUnwrap()
 const options = (setup: Partial<ContainerSetup> = {}, creation: CreationDefaults = {}) =>
   newContainerOptions({name: 'web', volume: 'local:vztmpl/a', storage: 'lvm', setup: {...nothing, ...setup}, creation})
 
-describe('a container that is made from a file', () => {
-  it('is unprivileged and modest, with one NIC that asks for its address', () => {
+describe('a container from a template file', () => {
+  it('a new container is small and unprivileged, with one DHCP NIC', () => {
     expect(options()).to.deep.equal({
       ostemplate: 'local:vztmpl/a',
       hostname: 'web',
@@ -33,7 +33,7 @@ describe('a container that is made from a file', () => {
     })
   })
 
-  it('asks for an address only where none is given', () => {
+  it('a NIC uses DHCP only without a given address', () => {
     expect(options({net: net('tag=20')})['net0']).to.equal('name=eth0,bridge=vmbr0,tag=20,ip=dhcp')
     expect(options({net: net('ip6=auto')})['net0']).to.equal('name=eth0,bridge=vmbr0,ip6=auto')
     const nets = [net('ip=manual'), net('name=wan,bridge=vmbr9')]
@@ -44,7 +44,7 @@ describe('a container that is made from a file', () => {
     expect(containerBridges({setup: {...nothing, netless: true}, creation: {}})).to.deep.equal([])
   })
 
-  it('nests unless it is privileged or told not to', () => {
+  it('nesting is on unless the container is privileged or it is turned off', () => {
     expect(options({privileged: true}))
       .to.include({unprivileged: false})
       .and.not.to.have.property('features')
@@ -52,7 +52,7 @@ describe('a container that is made from a file', () => {
     expect(options({privileged: true, nesting: true, features: ['fuse=1']})['features']).to.equal('nesting=1,fuse=1')
   })
 
-  it('has its keys and its password', () => {
+  it('a new container gets its SSH keys and password', () => {
     const made = newContainerOptions({
       name: 'web',
       volume: 'v',
@@ -65,7 +65,7 @@ describe('a container that is made from a file', () => {
     expect(String(made['password'])).not.to.contain('horse')
   })
 
-  it('needs storages for its volumes, and none for folders of the node', () => {
+  it('volumes need a storage, and bind mounts do not', () => {
     const setup = {...nothing, mounts: [disk('nas:2GiB,mp=/a'), disk('/srv,mp=/b'), disk('nas:vm-1-disk-0,mp=/c')]}
     expect(containerStorageNeeds({setup, creation: {diskBytes: 4 * GIB}, storage: 'lvm'})).to.deep.equal([
       {storage: 'lvm', content: 'rootdir', bytes: 4 * GIB},
@@ -77,7 +77,7 @@ describe('a container that is made from a file', () => {
     expect(needsDefaultStorage({setup: named, creation: {}})).to.equal(false)
   })
 
-  it('belongs to root where it takes more than others may', () => {
+  it('privileged settings require root', () => {
     const keys = (setup: Partial<ContainerSetup>) =>
       rootOnlyContainerOptions(options(setup), setup.privileged ?? false).map(({why}) => why)
     expect(keys({})).to.deep.equal([])
@@ -86,7 +86,7 @@ describe('a container that is made from a file', () => {
     expect(keys({mounts: [disk('/srv,mp=/srv')]})).to.deep.equal(['the mount of /srv'])
   })
 
-  it('lives in a time zone that there is', () => {
+  it("a container's time zone must exist", () => {
     expect(timeZoneValue('Europe/Berln')._unsafeUnwrapErr().details?.['field']).to.equal('timezone')
     for (const zone of ['host', 'UTC', 'Europe/Berlin']) expect(timeZoneValue(zone).isOk()).to.equal(true)
   })

@@ -17,20 +17,20 @@ const problem = (type: StorageTypeName, values: StorageValues, storage = 'new') 
   )
 
 describe('a new storage', () => {
-  it('has a name that ids of volumes can begin with', () => {
+  it('a storage name must be a valid volume ID prefix', () => {
     for (const name of ['a1', 'local-lvm', 'nas.2', 'a_b'])
       expect(problem('dir', {path: '/srv'}, name), name).to.equal('fine')
     for (const name of ['a', '1a', 'a-', 'a b', 'ä1', 'a:b', ''])
       expect(problem('dir', {path: '/srv'}, name), name).to.contain('invalid storage name')
   })
 
-  it('needs what its type is made of', () => {
+  it('a new storage needs the settings of its type', () => {
     expect(problem('lvmthin', {vgname: 'pve'})).to.equal('missing --thinpool')
     expect(problem('pbs', {})).to.equal('missing --server and --datastore')
     expect(problem('rbd', {})).to.equal('fine')
   })
 
-  it('holds what its type can hold', () => {
+  it('a storage accepts only the content types of its type', () => {
     expect(problem('dir', {path: '/srv', content: 'iso,vztmpl,import'})).to.equal('fine')
     expect(problem('zfspool', {pool: 'tank', content: 'images,backup'})).to.contain('invalid content type "backup"')
     expect(problem('cephfs', {content: 'images'})).to.contain('invalid content type "images"')
@@ -42,7 +42,7 @@ describe('a new storage', () => {
     expect(problem('dir', {path: '/srv', content: ''})).to.equal('missing content type')
   })
 
-  it('is written as Proxmox VE wants it', () => {
+  it("a new storage is sent in Proxmox VE's format", () => {
     const wrong: [StorageTypeName, StorageValues, string][] = [
       ['dir', {path: 'srv'}, 'path'],
       ['dir', {path: '/srv/a b'}, 'path'],
@@ -62,7 +62,7 @@ describe('a new storage', () => {
     expect(problem('dir', {path: '/srv', bwlimit: 'restore=102400,move=0.5'})).to.equal('fine')
   })
 
-  it('gets the spelling of a fingerprint that Proxmox VE takes', () => {
+  it('a storage fingerprint is normalized for Proxmox VE', () => {
     const {values} = checkNewStorage({
       storage: 'pbs',
       type: 'pbs',
@@ -71,12 +71,12 @@ describe('a new storage', () => {
     expect(values['fingerprint']).to.equal(Array.from({length: 32}, () => 'AB').join(':'))
   })
 
-  it('keeps no backups where none may lie', () => {
+  it('backup retention is refused on a storage without backups', () => {
     expect(problem('dir', {path: '/srv', 'prune-backups': 'keep-last=1'})).to.contain('needs the content type backup')
     expect(problem('pbs', {server: 'a1', datastore: 'main', 'prune-backups': 'keep-last=1'})).to.equal('fine')
   })
 
-  it('is there already when its definition says the same in other words', () => {
+  it('a storage with an equivalent definition counts as existing', () => {
     const definition: StorageDefinition = {
       storage: 'nas',
       type: 'nfs',
@@ -95,7 +95,7 @@ describe('a new storage', () => {
     expect(matchesDefinition(definition, {type: 'cifs', values: {}})).to.equal(false)
   })
 
-  it('has options whose default need not be written', () => {
+  it('storage options with default values may be omitted', () => {
     const definition: StorageDefinition = {
       storage: 'disk',
       type: 'dir',

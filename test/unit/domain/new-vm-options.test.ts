@@ -33,7 +33,7 @@ const hardware = (more: Partial<NewVmInput['hardware']>) => ({disks: [], nets: [
 const options = (parts: Partial<NewVmInput> = {}) => newVmOptions(vm(parts))._unsafeUnwrap()
 
 describe('the options of a new VM', () => {
-  it('are those of a modern Linux guest where nothing is said', () => {
+  it('a new VM has the settings of a modern Linux guest by default', () => {
     expect(options()).to.deep.equal({
       name: 'web',
       ostype: 'l26',
@@ -50,7 +50,7 @@ describe('the options of a new VM', () => {
     expect(options({knowsCpu: false})).not.to.have.property('cpu')
   })
 
-  it('install from an ISO: the disk first, then the CD-ROM', () => {
+  it('an ISO installation boots from the disk first, and then from the CD-ROM', () => {
     const made = options({source: {kind: 'iso', volume: 'local:iso/debian.iso'}, creation: {diskBytes: 8 * GIB}})
     expect(made).to.include({
       scsi0: 'local-lvm:8,discard=on,ssd=1,iothread=1',
@@ -60,7 +60,7 @@ describe('the options of a new VM', () => {
     expect(made).not.to.have.property('serial0')
   })
 
-  it('import an image, with the serial console that images expect, and a cloud-init drive for what it is told', () => {
+  it('an imported image gets a serial console and a cloud-init drive', () => {
     const made = options({
       source: {kind: 'image', from: 'local:import/debian.qcow2'},
       cloudInit: {ciuser: 'ops', cipassword: new Secret('pw')},
@@ -80,12 +80,12 @@ describe('the options of a new VM', () => {
     expect(plain).not.to.have.any.keys('serial0', 'vga', 'ide2')
   })
 
-  it('keep the CD-ROM and the cloud-init drive apart', () => {
+  it('the CD-ROM and the cloud-init drive get different slots', () => {
     const made = options({source: {kind: 'iso', volume: 'local:iso/a.iso'}, cloudInit: {ciuser: 'ops'}})
     expect(made).to.include({ide2: 'local:iso/a.iso,media=cdrom', ide0: 'local-lvm:cloudinit'})
   })
 
-  it('start by UEFI with Secure Boot, or without', () => {
+  it('a new VM can use UEFI with or without Secure Boot', () => {
     expect(options({hardware: hardware({firmware: 'uefi', tpm: true})})).to.include({
       bios: 'ovmf',
       efidisk0: 'local-lvm:1,efitype=4m,pre-enrolled-keys=1',
@@ -96,7 +96,7 @@ describe('the options of a new VM', () => {
     )
   })
 
-  it('give Windows 11 what it insists on, and no drivers that it lacks', () => {
+  it('Windows 11 gets its required hardware, and no devices that need extra drivers', () => {
     const made = options({
       hardware: hardware({options: {ostype: 'win11'}}),
       source: {kind: 'iso', volume: 'local:iso/win.iso'},
@@ -112,7 +112,7 @@ describe('the options of a new VM', () => {
     expect(made).to.have.any.keys('tpmstate0')
   })
 
-  it('put drivers for Windows into a second drive, and use them', () => {
+  it('Windows drivers go into a second drive, and enable VirtIO devices', () => {
     const made = options({
       hardware: hardware({options: {ostype: 'win11'}, drivers: 'nas:iso/virtio-win.iso'}),
       source: {kind: 'iso', volume: 'local:iso/win.iso'},
@@ -126,7 +126,7 @@ describe('the options of a new VM', () => {
     })
   })
 
-  it('take disks and NICs as they are asked for', () => {
+  it('a new VM gets the requested disks and NICs', () => {
     const made = options({
       hardware: hardware({
         disks: [disk('ceph:10GiB,bus=virtio'), disk('20'), disk('8GiB,slot=scsi0'), disk('nas:100/vm-100-disk-0.raw')],
@@ -145,7 +145,7 @@ describe('the options of a new VM', () => {
     })
   })
 
-  it('put what was requested in the place of defaults', () => {
+  it('requested values replace the defaults', () => {
     const made = options({
       creation: {cores: 4, memoryBytes: 8 * GIB, tags: ['prod', 'web'], pool: 'lab'},
       hardware: hardware({options: {machine: 'pc', cpu: 'host', vga: 'std', hotplug: 'disk'}, serial: true}),
@@ -163,26 +163,26 @@ describe('the options of a new VM', () => {
     })
   })
 
-  it('start from what was asked for, if it is there', () => {
+  it('a new VM boots from the requested device if it exists', () => {
     expect(options({hardware: hardware({boot: ['net0', 'scsi0']})})['boot']).to.equal('order=net0;scsi0')
     const failed = newVmOptions(vm({hardware: hardware({boot: ['scsi7']})}))._unsafeUnwrapErr()
     expect(failed).to.include({kind: 'usage', hint: 'Bootable devices: scsi0, net0'})
   })
 
-  it('can do without disks and NICs', () => {
+  it('a new VM may have no disks and NICs', () => {
     const made = options({hardware: hardware({diskless: true, netless: true})})
     expect(made).not.to.have.any.keys('scsi0', 'net0', 'boot')
     expect(needsStorage(vm({hardware: hardware({diskless: true})}))).to.equal(false)
   })
 
-  it('refuse two disks in one place, too many, and an option that the bus lacks', () => {
+  it('refuses two disks in one slot, too many disks, and options that the bus lacks', () => {
     const failed = (disks: string[]) =>
       newVmOptions(vm({hardware: hardware({disks: disks.map(disk)})}))._unsafeUnwrapErr()
     expect(failed(['1GiB,slot=scsi1', '2GiB,slot=scsi1']).message).to.equal('there are two disks for scsi1')
     expect(failed(Array.from({length: 7}, () => '1GiB,bus=sata')).message).to.contain('all 6 slots on sata')
   })
 
-  it('need a storage of their own only for volumes that name none', () => {
+  it('a default storage is needed only for volumes without one', () => {
     expect(needsStorage(vm())).to.equal(true)
     expect(needsStorage(vm({hardware: hardware({disks: [disk('ceph:1GiB')]})}))).to.equal(false)
     expect(needsStorage(vm({hardware: hardware({disks: [disk('ceph:1GiB')], tpm: true})}))).to.equal(true)
@@ -191,7 +191,7 @@ describe('the options of a new VM', () => {
     )
   })
 
-  it('tell what they need of each storage', () => {
+  it('the options give the required space per storage', () => {
     const sizes = new Map([['local:import/b.raw', 2 * GIB]])
     const installed = vm({
       source: {kind: 'iso', volume: 'local:iso/a.iso'},
@@ -208,7 +208,7 @@ describe('the options of a new VM', () => {
     expect(storageNeeds({...imported, sizes})[0]).to.include({storage: 'local-lvm', bytes: 8 * GIB})
   })
 
-  it('contradict themselves in some ways only', () => {
+  it('only real conflicts between VM options are rejected', () => {
     const withDisk = vm({hardware: hardware({disks: [disk('8GiB')]})})
     expect(checkNewVm(withDisk, {diskBytes: GIB})._unsafeUnwrapErr().message).to.contain('--disk-size with --disk')
     expect(checkNewVm(withDisk, {}).isOk()).to.equal(true)

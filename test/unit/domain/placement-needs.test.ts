@@ -5,7 +5,7 @@ import {cloneNeeds, guestNeeds, namedNeeds} from '../../../src/domain/placement/
 const GIB = 1024 ** 3
 const NOTHING = {disks: [], bridges: [], devices: [], pins: []}
 
-describe('what a guest needs from its node', () => {
+describe('node requirements of a guest', () => {
   for (const [type, key, value, needs] of [
     [
       'qemu',
@@ -43,7 +43,7 @@ describe('what a guest needs from its node', () => {
     })
   }
 
-  it('is new volumes for a clone, of its disks alone', () => {
+  it('a clone needs new volumes only for its disks', () => {
     const config = {
       scsi0: 'a:vm-1-disk-0,size=4G',
       unused0: 'a:vm-1-disk-1',
@@ -59,7 +59,7 @@ describe('what a guest needs from its node', () => {
     expect(clone({linked: false, grown: {...grown, bytes: GIB}})).to.deep.equal([{storage: 'a', bytes: 4 * GIB}])
   })
 
-  it('is room on the storages that new disks name, and the storages of volumes that are there', () => {
+  it('a guest needs free space for new disks, and the storages of existing volumes', () => {
     const disk = (source: object, storage?: string) => ({source, storage, options: new Map()}) as never
     const disks = [
       disk({kind: 'new', sizeBytes: GIB}, 'a'),

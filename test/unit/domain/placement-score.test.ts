@@ -12,7 +12,7 @@ const guest = (vmid: number, name: string, tags: readonly string[] = [], templat
 })
 
 describe('scores of nodes', () => {
-  it('add up what is known, by weight', () => {
+  it("a node's score is the weighted sum of its known components", () => {
     expect(scoreOf({})).to.deep.equal({score: 0, parts: []})
     const {parts, score} = scoreOf({memory: 0.5, stay: 1})
     expect(score).to.equal(60)
@@ -22,7 +22,7 @@ describe('scores of nodes', () => {
     ])
   })
 
-  it('know the free share of memory', () => {
+  it('the score uses the free share of memory', () => {
     expect([freeShare(25, 100), freeShare(150, 100), freeShare(-5, 100), freeShare(1, 0)]).to.deep.equal([
       0.75, 0, 1, 0,
     ])
@@ -40,7 +40,7 @@ describe('scores of nodes', () => {
     it(`take ${name} for one of ${group ?? 'no group'}`, () => expect(nameGroup(name)).to.equal(group))
   }
 
-  it('look for similar guests by name, else by tag, never among templates', () => {
+  it('similar guests are found by name or else by tag, never among templates', () => {
     const web1 = guest(1, 'web-1')
     const db = guest(2, 'db', ['blue'])
     const all = [web1, db, guest(3, 'web-3', [], true), guest(4, 'other', ['red'])]
@@ -62,7 +62,7 @@ describe('a cluster with a planned guest', () => {
     guests: [guest(100, 'old')],
   } as never
 
-  it('has its memory taken on its node, and its disks on the storages that node sees', () => {
+  it("a planned guest reserves memory on its node, and space on that node's storages", () => {
     const needs = [{storage: 'disks', bytes: 7}, {storage: 'nas', bytes: 2}, {storage: 'nas'}]
     const after = withPlanned(before, {name: 'new', node: 'a', memoryBytes: 3, storages: needs})
     expect(after.nodes.map(({memoryUsedBytes}) => memoryUsedBytes)).to.deep.equal([8, 5, undefined])

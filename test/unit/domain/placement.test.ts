@@ -57,7 +57,7 @@ describe('placement of a clone', () => {
     expect(placementReason(placed)).to.equal('most free memory among 2 eligible nodes')
   })
 
-  it('uses the twin on the node itself', () => {
+  it("placement uses the template's twin on the same node", () => {
     const copies = [template('a', 9000), template('c', 9001)]
     const placed = placeClone(requirements(copies), cluster([node('a', 12), node('c', 60)], [], SHARED))
     expect(placed.candidates[0]).to.include({node: 'c'})
@@ -79,7 +79,7 @@ describe('placement of a clone', () => {
     expect(placeClone(requirements([template('a')]), cluster(nodes, [], SHARED)).candidates[0]?.node).to.equal('a')
   })
 
-  it('leaves out who is offline, full, without the storage, or refused already', () => {
+  it('placement excludes nodes that are offline, full, without the storage or already refused', () => {
     const nodes = [node('a', 12), node('b', 1), node('c', 60, 'offline'), node('d', 60), node('e', 50)]
     const storages = ['a', 'b', 'c', 'd', 'e']
       .map((n) => storage(n, 'nfs', true))
@@ -108,7 +108,7 @@ describe('placement of a clone', () => {
     expect(placementReason(blind)).to.contain('not visible')
   })
 
-  it('keeps guests that are called alike apart: by points, or strictly', () => {
+  it('placement spreads guests with similar names, by score or strictly', () => {
     const nodes = [node('a', 40), node('b', 36)]
     const cp1: Guest = {...vm('a', 100), name: 'cp-1'}
     const place = (guests: Guest[], spread?: boolean) =>
@@ -123,14 +123,14 @@ describe('placement of a clone', () => {
     expect(place([cp1, {...cp1, vmid: 101, name: 'cp-3', node: 'b'}], true).candidates).to.deep.equal([])
   })
 
-  it('keeps away from nodes in maintenance', () => {
+  it('placement avoids nodes in maintenance mode', () => {
     const nodes = [{...node('a', 40), haState: 'maintenance'}, node('b', 30)]
     expect(placeClone(requirements([template('a')]), cluster(nodes, [], SHARED)).rejected).to.deep.equal([
       {node: 'a', reason: 'in maintenance'},
     ])
   })
 
-  it('counts what guests are configured with, up to the ceiling, as for guests that move', () => {
+  it('placement counts configured memory up to the limit, as migrations do', () => {
     const idle = [node('a', 60), node('b', 30)]
     const promised: Guest = {...vm('a', 100), memoryBytes: 62 * GIB}
     const place = (guests: Guest[], more?: Partial<CloneRequirements>) =>

@@ -7,7 +7,7 @@ import {
 } from '../../../src/domain/text/property-string.js'
 
 describe('property strings', () => {
-  it('are parts with or without a key, in order', () => {
+  it('a property string is an ordered list of values with optional keys', () => {
     expect(splitPropertyString('local-lvm:8,ssd=1, ,serial=a=b')).to.deep.equal([
       {value: 'local-lvm:8'},
       {key: 'ssd', value: '1'},
@@ -16,7 +16,7 @@ describe('property strings', () => {
     expect(splitPropertyString('')).to.deep.equal([])
   })
 
-  it('give the bare value to the default key', () => {
+  it('a bare value belongs to the default key', () => {
     expect([...parsePropertyString('virtio=BC:24:11:00:00:01,bridge=vmbr0', {defaultKey: 'model'})]).to.deep.equal([
       ['virtio', 'BC:24:11:00:00:01'],
       ['bridge', 'vmbr0'],
@@ -25,7 +25,7 @@ describe('property strings', () => {
     expect(parsePropertyString('x').get('')).to.equal('x')
   })
 
-  it('are printed with the bare value first, booleans as digits, and without what is absent', () => {
+  it('property strings print the bare value first and booleans as digits, and omit absent values', () => {
     const values: [string, string | number | boolean | undefined][] = [
       ['ssd', true],
       ['file', 'local:8'],
@@ -35,7 +35,7 @@ describe('property strings', () => {
     expect(formatPropertyString(values, {defaultKey: 'file'})).to.equal('local:8,ssd=1,iops=100')
   })
 
-  it('survive being printed and read', () => {
+  it('property strings round-trip', () => {
     const text = fc.string({minLength: 1}).filter((part) => !/[,=]/.test(part) && part.trim() !== '')
     fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(text, text), {selector: ([key]) => key}), (entries) => {

@@ -5,11 +5,11 @@ import {isSecretParameter, redact} from '../../../src/domain/text/redact.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 
 describe('redact', () => {
-  it('replaces a secret wherever it stands', () => {
+  it('redacts every occurrence of a secret', () => {
     expect(redact('a=hunter22 b=hunter22', ['hunter22'])).to.equal('a=[redacted] b=[redacted]')
   })
 
-  it('finds it percent-encoded, form-encoded and inside JSON', () => {
+  it('redacts percent-encoded, form-encoded and JSON-encoded secrets', () => {
     const secret = 'p&ss w"rd'
     for (const spelling of [
       encodeURIComponent(secret),
@@ -21,11 +21,11 @@ describe('redact', () => {
     }
   })
 
-  it('leaves no rest of a secret that contains another', () => {
+  it('leaves no fragment of a secret that contains another', () => {
     expect(redact('topsecret', ['secret', 'topsecret'])).to.equal('[redacted]')
   })
 
-  it('leaves texts alone when the secret is too short to be one', () => {
+  it('does not redact a value that is too short to be a secret', () => {
     expect(redact('a b c abc', ['', 'a', 'abc'])).to.equal('a b c abc')
     expect(redact('a b c abcd', ['abcd'])).to.equal('a b c [redacted]')
   })
@@ -48,11 +48,11 @@ describe('redact', () => {
 describe('Secret', () => {
   const secret = new Secret('hunter22')
 
-  it('gives its value only when asked for it', () => {
+  it('a Secret reveals its value only on request', () => {
     expect(secret.reveal()).to.equal('hunter22')
   })
 
-  it('shows itself in no other way', () => {
+  it('a Secret is hidden in every other representation', () => {
     const shown = [
       `${secret}`,
       JSON.stringify({secret}),

@@ -36,7 +36,7 @@ const plan = (type: GuestType, values: Readonly<Record<string, string>>, request
 const storages = (...texts: string[]) => parseStorageMap(texts)._unsafeUnwrap()
 
 describe('the plan of a restore', () => {
-  it('keeps a copy of a container away from everything of the original', () => {
+  it('a restored container clone is isolated from the original', () => {
     const {emptied, leftOut, parameters, unplugged} = plan('lxc', container, {name: 'test'})._unsafeUnwrap()
     expect(parameters).to.deep.equal({
       hostname: 'test',
@@ -51,7 +51,7 @@ describe('the plan of a restore', () => {
     expect([emptied, unplugged]).to.deep.equal([['mp2'], ['net0']])
   })
 
-  it('keeps what is asked for, and everything where the guest is the original', () => {
+  it('a restore keeps the requested settings, and all of them for the original guest', () => {
     const kept = plan('lxc', container, {keepMounts: true, keepNetwork: true})._unsafeUnwrap()
     const net0 = 'name=eth0,bridge=vmbr0,ip=192.0.2.5/24,gw=192.0.2.1,tag=20,type=veth'
     expect(kept.parameters).to.include({mp1: '/srv/production,mp=/srv', net0}).and.not.have.property('unique')
@@ -67,12 +67,12 @@ describe('the plan of a restore', () => {
     expect(unplugged).to.deep.equal([])
   })
 
-  it('never makes a privileged container of an unprivileged one, or the other way round', () => {
+  it('a restore never changes whether a container is privileged', () => {
     const {unprivileged: _, ...privileged} = container
     expect(plan('lxc', privileged)._unsafeUnwrap().parameters['unprivileged']).to.equal(false)
   })
 
-  it('warns of devices and scripts that a copy shares with the original', () => {
+  it('warns of devices and scripts that a clone shares with the original', () => {
     const {warnings} = plan('qemu', {
       ...machine,
       hostpci0: '0000:01:00',
@@ -88,7 +88,7 @@ describe('the plan of a restore', () => {
     expect(unplugged).to.deep.equal(['net0', 'net1'])
   })
 
-  it('leaves disks of a VM where they were, or puts all in one place', () => {
+  it('a restore keeps the storages of VM disks, or moves all to one', () => {
     const as = plan('qemu', machine)._unsafeUnwrap()
     expect(as.parameters).to.deep.equal({net0: 'virtio,bridge=vmbr0,link_down=1', unique: true})
     expect(as.storages.map(({storage}) => storage)).to.deep.equal(['nas', 'thin'])
@@ -107,7 +107,7 @@ describe('the plan of a restore', () => {
       expect(parseStorageMap(bad)._unsafeUnwrapErr().kind, bad.join()).to.equal('usage')
   })
 
-  it('warns of devices that a copy would share with the original', () => {
+  it('warns of devices that a VM clone would share with the original', () => {
     const shared = (type: GuestType, values: Readonly<Record<string, string>>, request: Partial<RestoreTarget> = {}) =>
       plan(type, values, request)
         ._unsafeUnwrap()
@@ -125,7 +125,7 @@ describe('the plan of a restore', () => {
     expect(shared('qemu', more, {kind: 'return'})).to.deep.equal([])
   })
 
-  it('knows the space and memory that are needed, and the name', () => {
+  it('a restore plan has the required space and memory, and the name', () => {
     const needs = (type: GuestType, values: Readonly<Record<string, string>>, request: Partial<RestoreTarget> = {}) => {
       const {memoryBytes, name, storages: on} = plan(type, values, request)._unsafeUnwrap()
       return [name, memoryBytes / 2 ** 20, ...on.map(({bytes = 0, storage}) => `${storage} ${bytes / 2 ** 30}`)]

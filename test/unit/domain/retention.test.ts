@@ -26,7 +26,7 @@ describe('retention', () => {
     '2026-11-19T02:00Z',
   ].map(at)
 
-  it('keeps the newest, and of each period the newest', () => {
+  it('retention keeps the newest backup, and the newest of each period', () => {
     expect(marks(week, 'keep-last=2')).to.equal('...kk')
     expect(marks(week, 'keep-daily=2')).to.equal('...kk')
     expect(marks(week, 'keep-weekly=5')).to.equal('....k')
@@ -38,24 +38,24 @@ describe('retention', () => {
     expect(marks(week, 'keep-last=2,keep-daily=1')).to.equal('.k.kk')
   })
 
-  it('does not let a later rule choose what an earlier one has given up', () => {
+  it('a later rule cannot keep a backup that an earlier rule has discarded', () => {
     // One week, two months: the older is the second of its week, so that it is not the newest of November any more.
     const items = ['2026-11-29T02:00Z', '2026-11-30T02:00Z', '2026-12-01T02:00Z'].map(at)
     expect(marks(items, 'keep-weekly=1,keep-monthly=2')).to.equal('k.k')
     expect(marks(items, 'keep-monthly=2')).to.equal('.kk')
   })
 
-  it('says which rule keeps one', () => {
+  it('retention names the rule that keeps each backup', () => {
     const decisions = decideRetention(week, {last: 1, daily: 1, weekly: 4}, 'UTC')
     expect(decisions.map(({rule}) => rule)).to.deep.equal([undefined, undefined, undefined, 'daily', 'last'])
   })
 
-  it('counts two of the same second as one', () => {
+  it('two backups from the same second count as one', () => {
     const items = [at('2026-11-16T02:00Z'), at('2026-11-17T02:00Z'), at('2026-11-17T02:00Z')]
     expect(marks(items, 'keep-last=2')).to.equal('kk.')
   })
 
-  it('keeps everything without a rule above 0, and when told to', () => {
+  it('retention keeps everything without a positive rule, or with keep-all', () => {
     for (const rules of ['', 'keep-last=0', 'keep-all=1', 'keep-all=yes,keep-last=0'])
       expect(marks(week, rules), rules).to.equal('kkkkk')
     expect(keepsAll({last: 0})).to.equal(true)
@@ -75,7 +75,7 @@ describe('retention', () => {
     expect(marks(items, 'keep-all=1')).to.equal('prpkkk')
   })
 
-  it('goes by the clocks of the zone, those that are set back too', () => {
+  it('retention uses the time zone, including daylight saving changes', () => {
     const night = ['2026-11-18T22:30Z', '2026-11-18T23:30Z'].map(at)
     expect(marks(night, 'keep-daily=2')).to.equal('.k')
     expect(marks(night, 'keep-daily=2', 'Europe/Berlin')).to.equal('kk')
@@ -90,7 +90,7 @@ describe('retention', () => {
     expect(marks(turn, 'keep-weekly=9')).to.equal('k.kk')
   })
 
-  it('decides as the definition of the rules says, on 1000 random inventories', () => {
+  it('retention matches its definition on 1000 random inventories', () => {
     const seen = new Set<string>()
     fc.assert(
       fc.property(prunings, ({items, keep, zone}) => {
@@ -110,7 +110,7 @@ describe('retention', () => {
     expect(formatRetention({all: true})).to.equal('keep-all=1')
   })
 
-  it('refuses what is no rule, and to keep all and not all', () => {
+  it('refuses invalid rules, and keep-all together with other rules', () => {
     for (const text of ['keep-last=-1', 'keep-last=x', 'keep-secondly=3', 'last=3', '3', 'keep-last'])
       expect(parseRetention(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
     expect(parseRetention('keep-all=1,keep-last=3')._unsafeUnwrapErr().hint).to.contain('keep-all')

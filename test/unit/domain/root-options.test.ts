@@ -4,10 +4,10 @@ import {rootOnlyOptions} from '../../../src/domain/create/root-options.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {uuidFrom} from '../../../src/domain/text/uuid.js'
 
-describe('options for root@pam alone', () => {
+describe('options reserved for root@pam', () => {
   const keys = (options: Parameters<typeof rootOnlyOptions>[0]) => rootOnlyOptions(options).map(({key}) => key)
 
-  it('are those without a privilege, and devices and files of the node', () => {
+  it('options without a privilege and node devices and files are reserved for root@pam', () => {
     expect(
       keys({
         args: '-snapshot',
@@ -23,7 +23,7 @@ describe('options for root@pam alone', () => {
     ).to.have.length(9)
   })
 
-  it('are not the others', () => {
+  it('other options are not reserved for root@pam', () => {
     expect(
       keys({
         cores: 4,
@@ -40,7 +40,7 @@ describe('options for root@pam alone', () => {
 })
 
 describe('a UUID', () => {
-  it('is one of version 4', () => {
+  it('generated UUIDs are version 4', () => {
     let seed = 0
     const random = () => (seed = (seed + 0.37) % 1)
     expect(uuidFrom(random)).to.match(/^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/)

@@ -32,7 +32,7 @@ const verdict = (rules: readonly Row[], port: string) =>
   rules.find(({dport = port, enable}) => enable === '1' && dport === port)?.['action']
 
 describe('the edits of a list of firewall rules', () => {
-  it('treat every packet as the old or the new list does, at every moment', () => {
+  it('during rule edits, every packet is treated as by the old or the new list', () => {
     fc.assert(
       fc.property(anyRules, anyRules, (present, wanted) => {
         let rules: readonly Row[] = present
@@ -49,7 +49,7 @@ describe('the edits of a list of firewall rules', () => {
     )
   })
 
-  it('leave the rules alone that both lists have in the same order', () => {
+  it('rule edits keep the rules that both lists have in the same order', () => {
     const edits = ruleEdits([rule('1'), rule('2'), rule('3')], [rule('1'), rule('3', {comment: 'note'})])
     expect(edits.map(({method, position}) => `${method} ${position}`)).to.deep.equal(['put 2', 'delete 1'])
   })

@@ -5,7 +5,7 @@ import {isSafetyCopy, safetyCopyNotes} from '../../../src/domain/backup/safety-c
 const file = (vmid: number, type = 'qemu') => `nas:backup/vzdump-${type}-${vmid}-2026_01_02-03_04_05.vma.zst`
 
 describe('safety copies', () => {
-  it('are told from other backups by their notes', () => {
+  it('safety copies are recognized by their notes', () => {
     for (const restored of [file(101), 'pbs:backup/vm/101/2026-01-02T03:04:05Z']) {
       const notes = safetyCopyNotes('db', restored)
       expect(isSafetyCopy(file(101), notes), restored).to.equal(true)
@@ -13,7 +13,7 @@ describe('safety copies', () => {
     }
   })
 
-  it("are nobody's own backups", () => {
+  it('safety copies do not count as regular backups', () => {
     const own = [
       undefined,
       'db',

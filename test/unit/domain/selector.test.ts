@@ -28,12 +28,12 @@ describe('selector', () => {
     expect(chosen('template=no')).to.deep.equal(['web', 'db'])
   })
 
-  it('takes a guest without the field for different', () => {
+  it('a guest without the field counts as different', () => {
     expect(chosen('pool!=prod')).to.deep.equal(['web'])
     expect(chosen('tag!=dev')).to.deep.equal(['db'])
   })
 
-  it('joins terms by and, selectors by or', () => {
+  it('terms are joined with AND, and selectors with OR', () => {
     expect(chosen('tag=dev,status=running')).to.deep.equal(['web'])
     expect(chosen('tag=dev,status=stopped')).to.deep.equal([])
     expect(chosen('status=stopped', 'tag=dev')).to.deep.equal(['web', 'db'])
@@ -43,7 +43,7 @@ describe('selector', () => {
     expect(chosen('name~^d')).to.deep.equal(['db'])
   })
 
-  it('knows the states of VMs, and lists them for one that it does not know', () => {
+  it('an unknown VM state lists the valid ones', () => {
     for (const status of ['paused', 'prelaunch', 'io-error']) expect(chosen(`status=${status}`)).to.deep.equal([])
     for (const text of ['status=runing', 'status!=runing']) {
       const failed = parseSelector([text])._unsafeUnwrapErr()
@@ -54,7 +54,7 @@ describe('selector', () => {
     expect(chosen('status~^runn')).to.deep.equal(['web'])
   })
 
-  it('refuses patterns that may take for ever where they do not match, and no others', () => {
+  it('refuses only patterns with catastrophic backtracking', () => {
     for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*'])
       expect(parseSelector([`name~${bad}`]).isErr(), bad).to.equal(true)
     for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', '(a+)?'])

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {serialPortIn} from '../../../src/domain/shell/serial-port.js'
 
 describe('the serial port of a console', () => {
-  it('is the one asked for, that of the display, or the first that leads to a socket', () => {
+  it("the console uses the requested serial port, the display's, or the first with a socket", () => {
     const config = {serial0: '/dev/ttyS0', serial2: 'socket', serial1: 'socket', serial9: 'socket'}
     expect(serialPortIn(config)).to.equal('serial1')
     expect(serialPortIn({...config, vga: 'serial2'})).to.equal('serial2')

@@ -63,7 +63,7 @@ const nulEnded = (all: readonly (readonly string[])[]) =>
     .join('')
 
 describe('shellLine', () => {
-  it('hands every argument through a shell as it is', () => {
+  it('every argument passes through a shell unchanged', () => {
     fc.assert(
       fc.property(lists, (all) => {
         expect(runLines(all.map((list) => shellLine([...PRINT, ...list])))).to.equal(nulEnded(all))
@@ -72,7 +72,7 @@ describe('shellLine', () => {
     )
   })
 
-  it('does so through two shells, as on the way to a container', () => {
+  it('every argument passes through two shells unchanged, as for a container', () => {
     fc.assert(
       fc.property(lists, (all) => {
         const inner = all.map((list) => shellLine([...PRINT, ...list])).join('\n')
@@ -94,7 +94,7 @@ describe('agentCommand', () => {
     expect(agentCommand(['echo', "it's", '$HOME', '%s', '\n'])).to.deep.equal(['echo', "it's", '$HOME', '%s', '\n'])
   })
 
-  it('sends nothing but plain words, and a shell makes the same words of them', () => {
+  it('the agent gets only plain words, which a shell expands to the original arguments', () => {
     fc.assert(
       fc.property(lists, (all) => {
         const commands = all.map((list) => agentCommand([...PRINT, ...list]))

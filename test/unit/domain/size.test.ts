@@ -21,7 +21,7 @@ describe('size', () => {
     })
   }
 
-  it('counts a number alone in the unit of what it measures', () => {
+  it('a bare number uses the default unit of its quantity', () => {
     expect(parseSize('4', {unit: 'GiB'})._unsafeUnwrap()).to.equal(4 * 2 ** 30)
     expect(parseSize('1.5', {unit: 'MiB'})._unsafeUnwrap()).to.equal(1.5 * 2 ** 20)
     expect(parseSize('4M', {unit: 'GiB'})._unsafeUnwrap()).to.equal(4 * 2 ** 20)
@@ -38,7 +38,7 @@ describe('size', () => {
     })
   }
 
-  it('reads back what it prints, where nothing is rounded', () => {
+  it('a size round-trips unless it was rounded', () => {
     fc.assert(
       fc.property(fc.integer({min: 1, max: 1023}), fc.constantFrom(0, 1, 2, 3, 4), (count, power) => {
         const bytes = count * 1024 ** power

@@ -56,14 +56,14 @@ const chain = (...names: string[]): SnapshotSet => ({
 describe('names of snapshots', () => {
   const named = (pattern: string, guest = web) => snapshotName(pattern, guest, now)
 
-  it('are made from patterns, and what a name may not hold becomes a dash', () => {
+  it('snapshot names are built from patterns, with dashes for invalid characters', () => {
     expect(named('auto-{date}-{time}')._unsafeUnwrap()).to.equal('auto-20260307-040506')
     expect(named('x-{name}-{vmid}')._unsafeUnwrap()).to.equal('x-web-lan-100')
     expect(recurs('nightly-{date}')).to.equal(true)
     expect(recurs('lab-{vmid}')).to.equal(false)
   })
 
-  it('are checked as Proxmox VE does', () => {
+  it('snapshot names are validated as Proxmox VE does', () => {
     for (const name of ['a1', 'A_b-c', 'a'.repeat(40)]) expect(named(name).isOk(), name).to.equal(true)
     for (const name of ['', 'a', '1a', '-a', 'a b', 'a.b', 'ä1', 'a'.repeat(41), 'current', 'Pending'])
       expect(named(name)._unsafeUnwrapErr().kind, name).to.equal('usage')
@@ -73,14 +73,14 @@ describe('names of snapshots', () => {
     expect(named('{date}')._unsafeUnwrapErr().hint).to.contain('starting with a letter')
   })
 
-  it('that are not there are answered with the nearest', () => {
+  it('an unknown snapshot name suggests the closest one', () => {
     expect(findSnapshotByName(web, chain('before'), 'befor')._unsafeUnwrapErr().hint).to.contain('"before"')
     expect(findSnapshotByName(web, chain('before'), 'before').isOk()).to.equal(true)
   })
 })
 
 describe('descriptions of snapshots', () => {
-  it('carry the mark of automatic ones, and are read without it', () => {
+  it('automatic snapshots have a mark in their description, which is hidden on reading', () => {
     for (const [text, automatic] of [
       [undefined, false],
       [undefined, true],
@@ -100,7 +100,7 @@ describe('descriptions of snapshots', () => {
 describe('the tree of snapshots', () => {
   const drawn = (set: SnapshotSet) => treeOf(set).map((line) => line.branch + (line.snapshot?.name ?? 'current'))
 
-  it('shows what came from what, and where the guest is now', () => {
+  it('the snapshot tree shows the ancestry and the current state', () => {
     const set = chain('base', 'one', 'two')
     expect(drawn(set)).to.deep.equal(['└─ base', '   └─ one', '      └─ two', '         └─ current'])
     const forked = {...set, snapshots: [...set.snapshots, snapshot('other', {parent: 'base'})], parent: 'base'}
@@ -108,7 +108,7 @@ describe('the tree of snapshots', () => {
     expect(drawn({snapshots: [], running: true})).to.deep.equal(['└─ current'])
   })
 
-  it('shows each of those whose parents are gone, or in a circle', () => {
+  it('the snapshot tree includes snapshots with missing or circular parents', () => {
     const set = {snapshots: [snapshot('lost', {parent: 'gone'})], running: false}
     expect(drawn(set)).to.deep.equal(['├─ lost', '└─ current'])
     const circle = [snapshot('a1', {parent: 'b1'}), snapshot('b1', {parent: 'a1'})]
@@ -116,7 +116,7 @@ describe('the tree of snapshots', () => {
     expect(ancestorsOf({snapshots: circle}, 'a1')).to.deep.equal(['b1'])
   })
 
-  it('is ordered by time, and within a second by descent', () => {
+  it('the snapshot tree is ordered by time, and by ancestry within a second', () => {
     const createdAt = '2026-11-01T00:00:00.000Z'
     const later = snapshot('aa', {createdAt, parent: 'zz'})
     const first = snapshot('zz', {createdAt})
@@ -139,7 +139,7 @@ describe('limits of snapshots', () => {
     ].map(([storage = '', type = '']) => [storage, {storage, type, volumeChain: false}]),
   )
 
-  it('are about the disks, not about CD drives and what is unused', () => {
+  it('snapshot limits apply to disks, not to CD drives and unused volumes', () => {
     const config = {
       scsi0: 'thin:vm-100-disk-0,size=8G',
       ide2: 'isos:iso/debian.iso,media=cdrom',
@@ -150,7 +150,7 @@ describe('limits of snapshots', () => {
     expect(disksInSnapshot('qemu', config).map(({key}) => key)).to.deep.equal(['scsi0', 'efidisk0'])
   })
 
-  it('name the disks whose storage has no snapshots', () => {
+  it('snapshot limits name the disks whose storage has no snapshots', () => {
     const failed = noSnapshots(
       web,
       {
@@ -167,7 +167,7 @@ describe('limits of snapshots', () => {
     expect(noSnapshots(web, {scsi0: 'elsewhere:vm-100-disk-0'}, rules).message).to.contain('does not support them')
   })
 
-  it('let memory be saved of VMs that run, without devices of the node', () => {
+  it('memory can be saved only for running VMs without node devices', () => {
     expect(memoryObstacle(web, {}, 'running')).to.equal(undefined)
     expect(memoryObstacle(web, {}, 'paused')).to.equal(undefined)
     expect(memoryObstacle(web, {}, 'stopped')?.kind).to.equal('conflict')
@@ -175,7 +175,7 @@ describe('limits of snapshots', () => {
     expect(memoryObstacle(dns, {}, 'running')?.kind).to.equal('not-supported')
   })
 
-  it('put memory where the configuration says, or on shared storages and files first', () => {
+  it('memory goes to the configured storage, or else to shared and file storages first', () => {
     const states = [
       {storage: 'thin', type: 'lvmthin', shared: false},
       {storage: 'files', type: 'dir', shared: false},
@@ -188,7 +188,7 @@ describe('limits of snapshots', () => {
     expect(memoryStorage({}, states)).to.equal('local')
   })
 
-  it('let disks on ZFS and in volume chains go back to the newest only', () => {
+  it('disks on ZFS and in volume chains roll back only to the newest snapshot', () => {
     const set = chain('one', 'two', 'three')
     const [one, two, three] = set.snapshots as [Snapshot, Snapshot, Snapshot]
     const configs = (volume: string, other = volume) =>
@@ -219,21 +219,21 @@ describe('pruning of snapshots', () => {
     decidePruning(snapshots, {any: false, ...request}, at, 'UTC').map(({by, mark}) => by ?? mark)
   const own = chain('a1', 'a2', 'a3', 'a4').snapshots.map((one) => ({...one, automatic: true}))
 
-  it('deletes by rules, by age, or what both would', () => {
+  it('snapshots are pruned by rules, by age, or by both', () => {
     expect(decided(own, {keep: {last: 2}})).to.deep.equal(['remove', 'remove', 'last', 'last'])
     expect(decided(own, {olderThanMs: 9 * 86_400_000})).to.deep.equal(['remove', 'age', 'age', 'age'])
     expect(decided(own, {keep: {last: 1}, olderThanMs: 9 * 86_400_000})).to.deep.equal(['remove', 'age', 'age', 'last'])
     expect(decided(own, {keep: {last: 0}})).to.deep.equal(['keep', 'keep', 'keep', 'keep'])
   })
 
-  it('neither deletes nor counts what is not its own, or was never finished', () => {
+  it('manual and unfinished snapshots are neither deleted nor counted', () => {
     const mixed = [...own.slice(0, 2), {...own[2]!, automatic: false}, {...own[3]!, snapState: 'prepare'}]
     expect(decided(mixed, {keep: {last: 1}})).to.deep.equal(['remove', 'last', 'foreign', 'incomplete'])
     expect(decided(mixed, {keep: {last: 1}, any: true})).to.deep.equal(['remove', 'remove', 'last', 'incomplete'])
     expect(decided([snapshot('timeless', {automatic: true})], {keep: {last: 1}})).to.deep.equal(['incomplete'])
   })
 
-  it('keeps one that a wrong clock dated in the future, but not in the place of the newest', () => {
+  it('a snapshot dated in the future is kept, but does not replace the newest one', () => {
     const early = {...own[3]!, createdAt: '2027-01-01T00:00:00Z'}
     expect(decided([...own.slice(0, 3), early], {keep: {last: 1}})).to.deep.equal([
       'remove',
@@ -245,7 +245,7 @@ describe('pruning of snapshots', () => {
 })
 
 describe('the order of snapshots', () => {
-  it('is that of their time, then of their descent, then of their names', () => {
+  it('snapshots are ordered by time, ancestry and name', () => {
     const at = (second: number) => ({createdAt: `2026-11-01T00:00:0${second}.000Z`})
     const listed = [
       snapshot('late', at(2)),

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 
-describe('the words of a command', () => {
+describe('splitting a command line', () => {
   const cases: [string, string[] | undefined][] = [
     ['pass show pve/homelab', ['pass', 'show', 'pve/homelab']],
     ['  a   b  ', ['a', 'b']],

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {parseStartup, startupGroups, type Startup} from '../../../src/domain/guest-config/startup-order.js'
 
 describe('startup order', () => {
-  it('reads the option as Proxmox VE writes it', () => {
+  it("parses the startup option in Proxmox VE's format", () => {
     expect(parseStartup('order=2,up=30,down=60')).to.deep.equal({order: 2, upSeconds: 30, downSeconds: 60})
     expect(parseStartup('3')).to.deep.equal({order: 3})
     expect(parseStartup(0)).to.deep.equal({order: 0})
@@ -22,14 +22,14 @@ describe('startup order', () => {
     member('other', {upSeconds: 5}),
   ]
 
-  it('starts ascending, those without an order last', () => {
+  it('guests start in ascending order, and those without an order last', () => {
     const groups = startupGroups(members, 'start')
     expect(names(groups)).to.deep.equal(['first', 'late twin', 'any other'])
     expect(groups.map(({order}) => order)).to.deep.equal([0, 10, undefined])
     expect(groups[2]).not.to.have.property('order')
   })
 
-  it('stops the other way round', () => {
+  it('guests stop in reverse order', () => {
     expect(names(startupGroups(members, 'stop'))).to.deep.equal(['any other', 'late twin', 'first'])
     expect(startupGroups([], 'stop')).to.deep.equal([])
   })

@@ -10,7 +10,7 @@ function storage(name: string, node: string, rest: Partial<NodeStorage> = {}): N
   return {storage: name, node, available: true, shared: false, content: ['images', 'iso'], ...rest}
 }
 
-describe('describing a storage to whoever chooses one', () => {
+describe('storage descriptions in prompts', () => {
   const nas = {shared: true, totalBytes: 4096 * GIB, usedBytes: 1024 * GIB}
   const all = [
     storage('nas', 'pve10', nas),
@@ -19,20 +19,20 @@ describe('describing a storage to whoever chooses one', () => {
     storage('thin', 'pve10'),
   ]
 
-  it('says what is free and who sees the same', () => {
+  it('a storage description has the free space and the nodes that share it', () => {
     expect(describeStorage(all[0]!, all)).to.equal('nas (3 TiB free, shared by pve2, pve10)')
     expect(describeStorage(all[2]!, all)).to.equal('thin (80 GiB free, local to pve2)')
   })
 
-  it('says nothing of what is not known', () => {
+  it('a storage description omits unknown values', () => {
     expect(describeStorage(all[3]!, all)).to.equal('thin (local to pve10)')
   })
 
-  it('says what may lie there where that is the question', () => {
+  it('a storage description lists the content types if they matter', () => {
     expect(describeStorage(all[2]!, all, {content: true})).to.equal('thin (80 GiB free, local to pve2, images iso)')
   })
 
-  it('stands in the hint of a choice between several', () => {
+  it('the hint for an ambiguous storage includes the descriptions', () => {
     const chosen = defaultStorage('pve2', 'qemu', all, '--storage')
     expect(chosen._unsafeUnwrapErr().hint).to.contain(
       'nas (3 TiB free, shared by pve2, pve10), thin (80 GiB free, local to pve2)',

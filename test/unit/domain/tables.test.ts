@@ -39,7 +39,7 @@ const entry = ({fields, idParts: _, list, ...kind}: EntryKind): string[] => [
 ]
 
 describe('tables that scripts and files rely on', () => {
-  it('are as they were; RECORD=1 records what has changed', () => {
+  it('the tables match the recording (update it with RECORD=1)', () => {
     const kinds = [access, cluster, network].flatMap((topic) => Object.values(topic).filter((one) => 'fields' in one))
     const lines = [
       ...(['qemu', 'lxc'] as const).flatMap((type) => [

@@ -37,8 +37,8 @@ const fresh = {
   smbios1: 'uuid=2',
 }
 
-describe('what a rebuilt template takes over', () => {
-  it('is everything but volumes and identity', () => {
+describe('settings that a rebuilt template keeps', () => {
+  it('a rebuilt template keeps everything except volumes and identity', () => {
     expect(carriedOver(old, fresh)).to.deep.equal({
       ciuser: 'ops',
       cores: '4',
@@ -50,7 +50,7 @@ describe('what a rebuilt template takes over', () => {
     })
   })
 
-  it('is nothing where both are alike', () => {
+  it('nothing is carried over between equal templates', () => {
     const same = {
       ...fresh,
       net0: 'virtio=BC:24:11:00:00:09,bridge=vmbr0',
@@ -59,22 +59,22 @@ describe('what a rebuilt template takes over', () => {
     expect(carriedOver(same, fresh)).to.deep.equal({})
   })
 
-  it('keeps the order of starts only with devices that are there', () => {
+  it('the boot order keeps only existing devices', () => {
     expect(carriedOver({...fresh, boot: 'order=scsi0;net0'}, fresh)).to.deep.equal({boot: 'order=scsi0;net0'})
     expect(carriedOver({...fresh, boot: 'order=scsi0;net3'}, fresh)).to.deep.equal({})
   })
 
-  it('leaves the options of a disk on another bus', () => {
+  it('the options of a disk on another bus are not carried over', () => {
     const {scsi0, ...rest} = fresh
     const virtio = {...rest, virtio0: scsi0.replace('ssd=1', 'cache=none'), boot: 'order=virtio0'}
     expect(carriedOver(virtio, fresh)).to.deep.equal({})
   })
 
-  it('takes other drives along', () => {
+  it('other drives are carried over', () => {
     expect(carriedOver({...fresh, ide0: 'none,media=cdrom'}, fresh)).to.deep.equal({ide0: 'none,media=cdrom'})
   })
 
-  it('cannot be told for what no image brings', () => {
+  it('a template with disks that no image provides cannot be rebuilt', () => {
     expect(checkRebuildable(old).isOk()).to.equal(true)
     const reason = (config: object) => checkRebuildable({...old, ...config})._unsafeUnwrapErr().details?.['reason']
     expect(reason({scsi1: 'thin:base-9000-disk-1,size=5G'})).to.equal('more-disks')

@@ -10,14 +10,14 @@ const provenance: Provenance = {
   url: 'https://cloud-images.ubuntu.com/a.img?x=y',
 }
 
-describe('what a template was built from', () => {
-  it('is read from its notes as it was written', () => {
+describe('template provenance', () => {
+  it('the provenance round-trips through the notes', () => {
     expect(readProvenance(withProvenance(undefined, provenance))).to.deep.equal(provenance)
     const replaced = {...provenance, replacedAt: '2026-03-03T04:05:06.000Z'}
     expect(readProvenance(withProvenance('', replaced))).to.deep.equal(replaced)
   })
 
-  it('leaves what else is in the notes, and stands in them once', () => {
+  it('the provenance appears once in the notes, and keeps their other text', () => {
     const notes = withProvenance('Ours.\nAsk Ann.\n', provenance)
     const again = withProvenance(`${notes}\n\nMore.`, {...provenance, vmid: 9001})
     expect(again.match(/homelab-template:/g)).to.have.length(1)
@@ -25,7 +25,7 @@ describe('what a template was built from', () => {
     expect(readProvenance(again)?.vmid).to.equal(9001)
   })
 
-  it('is not in notes that say something else, or only half of it', () => {
+  it('unrelated or incomplete notes have no provenance', () => {
     expect(readProvenance(undefined)).to.equal(undefined)
     expect(readProvenance('Built by hand')).to.equal(undefined)
     expect(readProvenance('homelab-template: image=a vmid=1 checksum=sha256:aa url=x')).to.equal(undefined)

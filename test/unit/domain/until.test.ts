@@ -5,7 +5,7 @@ import {FakeClock} from '../../helpers/fake-clock.js'
 describe('until', () => {
   const late = (why: string): string => why
 
-  it('looks again after each pause, and returns the first result', async () => {
+  it('until polls after each pause, and returns the first result', async () => {
     const clock = new FakeClock()
     const found = [undefined, undefined, 'found']
     const look = async () => found.shift()
@@ -13,7 +13,7 @@ describe('until', () => {
     expect(clock.slept).to.deep.equal([100, 200])
   })
 
-  it('looks a last time when the time is over', async () => {
+  it('until polls once more at the deadline', async () => {
     const clock = new FakeClock()
     let looks = 0
     const look = async () => void looks++
@@ -21,7 +21,7 @@ describe('until', () => {
     expect([looks, clock.slept]).to.deep.equal([4, [100, 100, 100]])
   })
 
-  it('ends in a pause that is interrupted', async () => {
+  it('until ends when a pause is interrupted', async () => {
     const clock = new FakeClock()
     const stop = new AbortController()
     clock.sleep = async () => stop.abort()

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {bootDisk, withBridge} from '../../../src/domain/device/disks.js'
 
 describe('boot disk', () => {
-  it('is the first disk of the boot order', () => {
+  it('the boot disk is the first disk of the boot order', () => {
     const config = {
       boot: 'order=ide2;net0;virtio1;scsi0',
       ide2: 'none,media=cdrom',
@@ -13,16 +13,16 @@ describe('boot disk', () => {
     expect(bootDisk(config)).to.equal('virtio1')
   })
 
-  it('is the old bootdisk, or the only disk', () => {
+  it('the boot disk falls back to the legacy bootdisk, or the only disk', () => {
     expect(bootDisk({boot: 'cdn', bootdisk: 'sata1', sata1: 'a:b', scsi0: 'a:c'})).to.equal('sata1')
     expect(bootDisk({scsi0: 'a:b', ide2: 'a:vm-1-cloudinit,media=cdrom'})).to.equal('scsi0')
   })
 
-  it('is not guessed among several', () => {
+  it('the boot disk is not guessed among several', () => {
     expect(bootDisk({scsi0: 'a:b', scsi1: 'a:c'})).to.equal(undefined)
   })
 
-  it('keeps all of a network card but its bridge', () => {
+  it('changing the bridge keeps the other NIC settings', () => {
     expect(withBridge('virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=5', 'vmbr1')).to.equal(
       'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=5',
     )

@@ -15,13 +15,13 @@ describe('the hardware of a VM', () => {
     checkHardware({disks: [], nets: [], options: {}, ...more}, memoryBytes === undefined ? {} : {memoryBytes})
   const wrong = (more: Partial<VmHardware>, memoryBytes?: number) => check(more, memoryBytes)._unsafeUnwrapErr()
 
-  it('has whole MiB of memory, and no fewer than 16', () => {
+  it('VM memory is whole MiB, and at least 16', () => {
     expect(check({}, 16 * MIB).isOk()).to.equal(true)
     expect(wrong({}, 2048).hint).to.match(/^Use whole MiB, at least 16/)
     expect(wrong({}, 16 * MIB + 1).details).to.deep.equal({field: 'memory'})
   })
 
-  it('leaves the VM not more memory than it has', () => {
+  it("the minimum memory cannot exceed the VM's memory", () => {
     expect(check({options: {balloon: 0}}, 512 * MIB).isOk()).to.equal(true)
     expect(wrong({options: {balloon: 1024}}, 512 * MIB).message).to.contain('more than the memory (512 MiB)')
     expect(balloonValue('off')._unsafeUnwrap()).to.equal(0)
@@ -31,13 +31,13 @@ describe('the hardware of a VM', () => {
     expect(balloonValue('much')._unsafeUnwrapErr().message).to.contain('--balloon')
   })
 
-  it('has Secure Boot with UEFI only', () => {
+  it('Secure Boot requires UEFI', () => {
     expect(check({secureBoot: false, firmware: 'uefi'}).isOk()).to.equal(true)
     expect(check({secureBoot: false, options: {ostype: 'win11'}}).isOk()).to.equal(true)
     expect(wrong({secureBoot: true}).details).to.deep.equal({field: 'secure-boot'})
   })
 
-  it('suits the operating system', () => {
+  it('VM hardware matches the operating system', () => {
     const flavour = (ostype?: string) => {
       const {bus, firmware, nic, tpm} = flavourOf({options: ostype === undefined ? {} : {ostype}})
       return [bus, nic, firmware, tpm]
@@ -50,7 +50,7 @@ describe('the hardware of a VM', () => {
     expect(check({options: {balloon: 512}}, 512 * MIB).isOk()).to.equal(true)
   })
 
-  it('has a machine that QEMU has', () => {
+  it('the machine type must exist in QEMU', () => {
     for (const machine of ['q35', 'pc-q35-9.0', 'pc-i440fx-8.1+pve0', 'q35,viommu=intel'])
       expect(machineValue(machine)._unsafeUnwrap()).to.equal(machine)
     expect(machineValue('i440fx')._unsafeUnwrap()).to.equal('pc')

@@ -43,7 +43,7 @@ describe('VMIDs', () => {
     expect([1, 2, 3, 10, 11].map((collisions) => last(collisions) - 99)).to.deep.equal([8, 16, 32, 4096, 4096])
   })
 
-  it('spreads rivals: twenty-five of them choose many different ones', () => {
+  it('25 concurrent clients choose many different VMIDs', () => {
     let seed = 1
     const random = () => (seed = (seed * 16_807) % 2_147_483_647) / 2_147_483_647
     const picks = new Set(
@@ -52,7 +52,7 @@ describe('VMIDs', () => {
     expect(picks.size).to.be.greaterThan(15)
   })
 
-  it('reads a range that somebody sets, and finds what is free in it', () => {
+  it('parses a configured range, and finds its free VMIDs', () => {
     expect(parseVmidSpan(' 8000-8099 ')._unsafeUnwrap()).to.deep.equal({first: 8000, last: 8099})
     expect(parseVmidSpan('8000-8000')._unsafeUnwrap()).to.deep.equal({first: 8000, last: 8000})
     for (const bad of ['8000', '8099-8000', '99-200', '8000-', '1000-9999999999', 'a-b', '']) {
@@ -63,7 +63,7 @@ describe('VMIDs', () => {
     expect(freeVmid({first: 200, last: 200}, new Set([200]))).to.equal(undefined)
   })
 
-  it('refuses what is no VMID', () => {
+  it('refuses an invalid VMID', () => {
     for (const bad of [99, 1_000_000_000, 100.5, Number.NaN]) {
       expect(checkVmid(bad)._unsafeUnwrapErr().kind).to.equal('usage')
     }

@@ -8,13 +8,13 @@ import {normalFileName, readFileVolume, storedName, type FileContent} from '../.
 const SHA256 = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'
 
 describe('files on storages', () => {
-  it('are called as Proxmox VE calls them', () => {
+  it('file names are normalized as Proxmox VE does', () => {
     expect(normalFileName('my file (1).iso')).to.equal('my_file__1_.iso')
     expect(normalFileName(String.raw`C:\isos\a+b.iso`)).to.equal('a_b.iso')
     expect(normalFileName('/tmp/Grüße "x"🦊.iso')).to.equal('Gr__e__x__.iso')
   })
 
-  it('have the extensions of their kind', () => {
+  it('a file needs the extension of its content type', () => {
     const good: [FileContent, string][] = [
       ['iso', 'a.iso'],
       ['iso', 'a.IMG'],
@@ -41,13 +41,13 @@ describe('files on storages', () => {
     expect(storedName('iso', `${'a'.repeat(252)}.iso`)._unsafeUnwrapErr().message).to.contain('256 characters')
   })
 
-  it('are read from volume ids', () => {
+  it('file names are parsed from volume IDs', () => {
     expect(readFileVolume('nas:iso/a.iso')).to.deep.equal({storage: 'nas', content: 'iso', name: 'a.iso'})
     for (const text of ['a.iso', 'local-lvm:vm-100-disk-0', 'nas:backup/x.vma'])
       expect(readFileVolume(text)).to.equal(undefined)
   })
 
-  it('find their checksums in lists of several kinds', () => {
+  it('checksums are found in several list formats', () => {
     const expected = {algorithm: 'sha256', value: SHA256}
     const other = '0'.repeat(64)
     for (const text of [
@@ -67,7 +67,7 @@ describe('files on storages', () => {
     expect(checksumIn(`${other}\n${SHA256}\n`, ['a.iso'], 'LIST').isErr()).to.equal(true)
   })
 
-  it('have a name in the address that they come from', () => {
+  it('a file name is derived from its URL', () => {
     const name = (text: string) => nameInUrl(readDownloadUrl(text)._unsafeUnwrap())
     expect(name('https://lab.example/x/a%20b.iso?token=1')).to.equal('a b.iso')
     expect(name('https://lab.example/')).to.equal(undefined)
@@ -81,7 +81,7 @@ describe('files on storages', () => {
     }
   })
 
-  it('of registries are named after image and tag', () => {
+  it('files from registries are named after image and tag', () => {
     expect(readOciReference('debian-12')).to.equal(undefined)
     expect(readOciReference('oci:ghcr.io:5000/a/b')).to.deep.equal({repository: 'ghcr.io:5000/a/b'})
     const image = readOciReference('oci:docker.io/library/nginx:1.27')!

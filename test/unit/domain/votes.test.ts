@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {deviceVotes, keepsQuorum} from '../../../src/domain/cluster/votes.js'
 
 describe('votes', () => {
-  it('of a quorum device are one, or as many as other nodes', () => {
+  it('a quorum device has one vote, or as many as the other nodes', () => {
     for (const [algorithm, nodes, votes] of [
       ['Fifty-Fifty split', 4, 1],
       [undefined, 4, 1],
@@ -24,7 +24,7 @@ describe('votes', () => {
     ['two with a device that is gone', [true, true], [], device(false), {keeps: false, left: 1, all: 3}],
     ['two of which the other counts more', [true, true], [['n2', 2]], undefined, {keeps: true, left: 2, all: 3}],
   ] as const) {
-    it(`are counted without the node: ${title}`, () => {
+    it(`votes are counted without the node: ${title}`, () => {
       const members = online.map((isOnline, index) => ({node: `n${index + 1}`, online: isOnline}))
       expect(keepsQuorum(members as never, 'n1', new Map(votes), extra)).to.deep.equal(expected)
     })

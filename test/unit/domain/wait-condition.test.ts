@@ -18,7 +18,7 @@ const now = (fields: Partial<CurrentGuestStatus> = {}): CurrentGuestStatus => ({
 })
 
 describe('wait conditions', () => {
-  it('are read as people write them', () => {
+  it('parses wait conditions', () => {
     expect(condition('running')).to.deep.equal({text: 'running', kind: 'running'})
     expect(condition('tcp:22')).to.deep.equal({text: 'tcp:22', kind: 'tcp', port: 22})
     expect(condition('http:/health')).to.deep.include({kind: 'http', scheme: 'http', path: '/health'})
@@ -41,7 +41,7 @@ describe('wait conditions', () => {
     'https://',
     'ip5',
   ]) {
-    it(`refuse "${text}" and name those there are`, () => {
+    it(`refuses the condition "${text}", and lists the valid ones`, () => {
       const failed = parseWaitCondition(text)._unsafeUnwrapErr()
       expect(failed.kind).to.equal('usage')
       expect(failed.message).to.contain(`"${text}"`)
@@ -49,17 +49,17 @@ describe('wait conditions', () => {
     })
   }
 
-  it('suggest the word that was meant', () => {
+  it('a mistyped condition gets a suggestion', () => {
     expect(parseWaitCondition('runnning')._unsafeUnwrapErr().hint).to.match(/^did you mean running\?/)
   })
 
-  it('take no password, and do not repeat it', () => {
+  it('a condition with a password is refused without printing it', () => {
     const failed = parseWaitCondition('https://me:hunter2@app.lan/')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('usage')
     expect(JSON.stringify(failed)).not.to.contain('hunter2')
   })
 
-  it('that a container never fulfils are refused as such', () => {
+  it('conditions that a container can never meet are refused', () => {
     for (const text of ['agent', 'cloud-init']) {
       const failed = checkConditions([condition('running'), condition(text)], 'lxc', false)._unsafeUnwrapErr()
       expect(failed.kind).to.equal('not-supported')
@@ -68,14 +68,14 @@ describe('wait conditions', () => {
     }
   })
 
-  it('that exclude each other are refused, unless either is enough', () => {
+  it('conflicting conditions are refused, unless any one is enough', () => {
     const both = [condition('stopped'), condition('tcp:22')]
     expect(checkConditions(both, 'qemu', false)._unsafeUnwrapErr().kind).to.equal('usage')
     expect(checkConditions(both, 'qemu', true).isOk()).to.equal(true)
     expect(checkConditions([condition('stopped'), condition('lock-free')], 'qemu', false).isOk()).to.equal(true)
   })
 
-  it("are judged by the guest's state as far as it goes", () => {
+  it("conditions are evaluated from the guest's state where possible", () => {
     const state = (text: string, fields?: Partial<CurrentGuestStatus>) =>
       checkConditionByStatus(condition(text), now(fields))?.state
     expect(state('running')).to.equal('met')
@@ -90,14 +90,14 @@ describe('wait conditions', () => {
     expect(state('https://app.lan/', {status: 'stopped'})).to.equal(undefined)
   })
 
-  it('that need the agent cannot come true without it', () => {
+  it('conditions that need the agent fail without it', () => {
     const state = (text: string) => checkConditionByStatus(condition(text), now({agentEnabled: false}))?.state
     for (const text of ['agent', 'cloud-init', 'ip4', 'ip6']) expect(state(text), text).to.equal('impossible')
     // A static address of the configuration may do.
     expect(state('tcp:22')).to.equal(undefined)
   })
 
-  it('that need a running guest cannot come true for a template', () => {
+  it('conditions that need a running guest fail for a template', () => {
     const state = (text: string) =>
       checkConditionByStatus(condition(text), now({template: true, status: 'stopped'}))?.state
     expect(state('running')).to.equal('impossible')

@@ -34,19 +34,19 @@ const ISO_IMAGES: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-describe('an ISO image of Windows', () => {
+describe('Windows ISO images', () => {
   for (const [osType, names] of Object.entries(ISO_IMAGES))
     for (const name of names)
       it(`${name}: ${osType}`, () => expect(windowsOn(`local:iso/${name}`) ?? 'none').to.equal(osType))
 
-  it('needs drivers unless they are attached already', () => {
+  it('a Windows ISO needs drivers unless they are already attached', () => {
     const disks = [parseDiskSpec('nas:iso/virtio-win.iso,media=cdrom', 'qemu')._unsafeUnwrap()]
     expect(lacksDrivers({disks: [], options: {ostype: 'win11'}})).to.equal(true)
     expect(lacksDrivers({disks, options: {ostype: 'win11'}})).to.equal(false)
     expect(lacksDrivers({disks: [], options: {ostype: 'l26'}})).to.equal(false)
   })
 
-  it('says which driver its setup needs, and that there is none', () => {
+  it('the hint names the driver that Windows Setup needs, and reports that it is missing', () => {
     const vm = {ostype: 'win11', bios: 'ovmf', tpmstate0: 'a:1'}
     const setUp = 'set up for Windows 11/2022/2025: UEFI, TPM 2.0'
     expect(windowsNotes({...vm, sata0: 'a:64'})).to.deep.equal([setUp])

@@ -9,8 +9,8 @@ function runs(schedule: string, after: string, count = 3, zone = BERLIN): string
   return zonedNextRuns(event, Date.parse(after) / 1000, zone, count).map((at) => zonedText(at, zone))
 }
 
-describe('runs by the clock of a time zone', () => {
-  it('keeps the time of the clock across a change of the clocks', () => {
+describe('schedules in a time zone', () => {
+  it('a schedule keeps its local time across daylight saving changes', () => {
     expect(runs('04:00', '2026-03-27T12:00:00Z')).to.deep.equal([
       '2026-03-28T04:00:00+01:00',
       '2026-03-29T04:00:00+02:00',
@@ -22,14 +22,14 @@ describe('runs by the clock of a time zone', () => {
     ])
   })
 
-  it('runs later what falls into the hour that is left out', () => {
+  it('a run in the skipped hour happens later', () => {
     expect(runs('02:30', '2026-03-28T12:00:00Z', 2)).to.deep.equal([
       '2026-03-29T03:30:00+02:00',
       '2026-03-30T02:30:00+02:00',
     ])
   })
 
-  it('runs once in the hour that comes twice', () => {
+  it('a run in the repeated hour happens once', () => {
     expect(runs('02:30', '2026-10-24T12:00:00Z', 2)).to.deep.equal([
       '2026-10-25T02:30:00+02:00',
       '2026-10-26T02:30:00+01:00',
@@ -46,7 +46,7 @@ describe('runs by the clock of a time zone', () => {
     ])
   })
 
-  it('knows zones without such changes, and on the other side of the world', () => {
+  it('schedules work in zones without daylight saving, and in the southern hemisphere', () => {
     expect(runs('daily', '2026-03-28T12:00:00Z', 2, 'UTC')).to.deep.equal([
       '2026-03-29T00:00:00+00:00',
       '2026-03-30T00:00:00+00:00',
@@ -59,7 +59,7 @@ describe('runs by the clock of a time zone', () => {
     expect(runs('06:00', '2026-01-28T12:00:00Z', 1, 'America/New_York')).to.deep.equal(['2026-01-29T06:00:00-05:00'])
   })
 
-  it('always goes forward, to an hour that is meant', () => {
+  it('the next run is always later, and matches the schedule', () => {
     const schedules = ['02:30', '*/15', 'sun 01..03:10', '*:00', '*-*-1 02:00', 'mon..fri 03:05']
     for (const start of ['2026-03-28T20:00:00Z', '2026-10-24T20:00:00Z']) {
       for (const schedule of schedules) {
@@ -75,7 +75,7 @@ describe('runs by the clock of a time zone', () => {
     }
   })
 
-  it('ends for a date that never comes', () => {
+  it('a date that never occurs has no next run', () => {
     expect(runs('02-30 01:00', '2026-01-01T00:00:00Z')).to.deep.equal([])
   })
 })

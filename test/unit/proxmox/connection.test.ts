@@ -100,7 +100,7 @@ describe('connection', () => {
       )
     })
 
-    it('knows the time of the server, to a few seconds', async () => {
+    it("tracks the server's time to within a few seconds", async () => {
       let date = new Date(clock.now())
       const server = await serve((_request, response) => {
         response.setHeader('date', date.toUTCString())
@@ -114,7 +114,7 @@ describe('connection', () => {
       }
     })
 
-    it('refuses a path that climbs, without sending anything', async () => {
+    it('refuses a path traversal without sending anything', async () => {
       const server = await serve((_request, response) => answer(response, 200, {data: null}))
       const {api} = connect(server.url)
       const error = await api.nodes
@@ -156,14 +156,14 @@ describe('connection', () => {
       expect(error.endpoint).to.equal(server.url)
     })
 
-    it('takes the reason phrase of an answer without a body', async () => {
+    it('uses the reason phrase of a response without a body', async () => {
       const server = await serve((_request, response) => answer(response, 401, undefined, 'invalid token value!'))
       const error = (await connect(server.url).request('get', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.include({status: 401, text: 'invalid token value!'})
       expect(server.received, 'a token is not tried twice').to.have.length(1)
     })
 
-    it('reads an answer that is compressed though nobody asked for it', async () => {
+    it('reads a compressed response that was not requested', async () => {
       const packed = gzipSync('{"data":["a"],"success":1}')
       const bodies = [packed, packed.subarray(0, 20)]
       const server = await serve((_request, response) => {
@@ -177,14 +177,14 @@ describe('connection', () => {
       expect(problem).to.deep.equal({kind: 'protocol', status: 200, detail: 'cannot decompress the response'})
     })
 
-    it('reads a large answer whole', async () => {
+    it('reads a large response completely', async () => {
       const data = Array.from({length: 20_000}, (_, vmid) => ({vmid, name: `gäst-${vmid}`}))
       const server = await serve((_request, response) => answer(response, 200, {data}))
       expect((await connect(server.url).request('get', '/cluster/resources'))._unsafeUnwrap().data).to.deep.equal(data)
     })
   })
 
-  describe('lost answers', () => {
+  describe('lost responses', () => {
     const dropping = (times: number): Handler => {
       let left = times
       return (_request, response, socket) => {
@@ -200,7 +200,7 @@ describe('connection', () => {
       expect(clock.slept).to.deep.equal([187.5, 375])
     })
 
-    it('gives a GET up after three attempts', async () => {
+    it('gives up on a GET after three attempts', async () => {
       const server = await serve(dropping(9))
       const error = (await connect(server.url).request('get', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.include({kind: 'lost', reason: 'reset'})
@@ -247,7 +247,7 @@ describe('connection', () => {
       expect(server.received.map(({connection: number}) => number)).to.deep.equal([1, 1])
     })
 
-    it('treats an answer that breaks off in the middle like none', async () => {
+    it('treats a truncated response as lost', async () => {
       const server = await serve((_request, response, socket) => {
         response.writeHead(200, {'content-type': 'application/json;charset=UTF-8', 'content-length': '1000'})
         response.write('{"data":', () => socket.destroy())
@@ -259,7 +259,7 @@ describe('connection', () => {
       expect(server.received).to.have.length(4)
     })
 
-    it('does not take broken JSON for an answer', async () => {
+    it('rejects a response with invalid JSON', async () => {
       const server = await serve((_request, response) => {
         response.writeHead(200, {'content-type': 'application/json;charset=UTF-8'})
         response.end('{"data":[1,')
@@ -270,7 +270,7 @@ describe('connection', () => {
     })
 
     for (const where of ['before the headers', 'in the body'] as const) {
-      it(`gives up a silent server in time, ${where}`, async () => {
+      it(`times out on an unresponsive server, ${where}`, async () => {
         const server = await serve((_request, response) => {
           if (where === 'in the body') {
             response.writeHead(200, {'content-type': 'application/json;charset=UTF-8'})
@@ -304,7 +304,7 @@ describe('connection', () => {
     })
   })
 
-  describe('slow answers', () => {
+  describe('slow responses', () => {
     /** What is said when the first answers come, if at all, only after it was said that there is none. */
     const heard = async (late: Handler) => {
       const said: unknown[] = []
@@ -322,14 +322,14 @@ describe('connection', () => {
       return {said, reply}
     }
 
-    it('are told of, and that they came, be it as a refusal', async () => {
+    it('a slow response is reported, and so is its arrival, even as a refusal', async () => {
       const late = await heard((_request, response) => answer(response, 200, {data: 1}))
       expect(late.reply.isOk()).to.equal(true)
       expect(late.said).to.deep.equal([10, true])
       expect((await heard((_request, response) => answer(response, 403, undefined, 'no'))).said[1]).to.equal(true)
     })
 
-    it('are told of once, however often the request is repeated', async () => {
+    it('a slow response is reported once, however often the request is retried', async () => {
       const {said} = await heard((_request, _response, socket) => socket.destroy())
       expect(said).to.deep.equal([10, false])
     })
@@ -359,7 +359,7 @@ describe('connection', () => {
       expect(server.received).to.have.length(4)
     })
 
-    it('limits what is under way to what was set', async () => {
+    it('limits concurrent requests to the configured number', async () => {
       let busy = 0
       let most = 0
       const waiting: ServerResponse[] = []
@@ -390,7 +390,7 @@ describe('connection', () => {
       expect(clock.slept).to.have.length(2)
     })
 
-    it('says so when host name not found', async () => {
+    it('reports an unknown host name', async () => {
       const notFound = Object.assign(new Error('getaddrinfo ENOTFOUND'), {code: 'ENOTFOUND'})
       const lookup = sinon.stub(dns, 'lookup').yieldsAsync(notFound)
       const answered = await connect('https://localhost').request('get', '/nodes')
@@ -398,7 +398,7 @@ describe('connection', () => {
       expect(answered._unsafeUnwrapErr().problem).to.include({kind: 'not-connected', reason: 'dns'})
     })
 
-    it('says so when something else than TLS answers', async () => {
+    it('reports a server that does not speak TLS', async () => {
       const plain = net.createServer((socket) => {
         socket.on('error', () => {})
         socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')
@@ -435,7 +435,7 @@ describe('connection', () => {
       expect([answered.isOk(), stub.callCount]).to.deep.equal([true, 1])
     })
 
-    it('gives up a host that is silent', async () => {
+    it('times out on an unresponsive host', async () => {
       const silent = net.createServer((socket) => socket.on('error', () => {}))
       await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
       open.push(silent)
@@ -446,8 +446,8 @@ describe('connection', () => {
     })
   })
 
-  describe('answers without an end', () => {
-    it('are given up when they are larger than any cluster answers, packed or not', async () => {
+  describe('endless responses', () => {
+    it('oversized responses are aborted, compressed or not', async () => {
       const server = await serve(({url}, response) => {
         const packed = url.endsWith('/journal')
         response.writeHead(200, packed ? {'content-encoding': 'gzip'} : {})
@@ -462,7 +462,7 @@ describe('connection', () => {
       }
     })
 
-    it('are given up in time when they come byte by byte', async () => {
+    it('a response that arrives byte by byte times out', async () => {
       const server = await serve((_request, response) => {
         const drip = setInterval(() => response.write(' '), 5)
         response.on('close', () => clearInterval(drip))
@@ -473,13 +473,13 @@ describe('connection', () => {
     })
   })
 
-  describe('a reverse proxy in between', () => {
+  describe('a reverse proxy', () => {
     const page = (response: ServerResponse, status: number, headers: Record<string, string> = {}): void =>
       void response
         .writeHead(status, {'content-type': 'text/html', connection: 'close', ...headers})
         .end(`<html><center><h1>${status}</h1></center></html>`)
 
-    it('is asked again for reads until the server is back, not before the time it names', async () => {
+    it('reads are retried through a proxy until the server is back, respecting Retry-After', async () => {
       let count = 0
       const server = await serve((_request, response) => {
         if (++count <= 4) page(response, 502)
@@ -491,7 +491,7 @@ describe('connection', () => {
       expect(clock.slept.at(-1)).to.equal(7000)
     })
 
-    it('is not waited for when it wants to be left alone for long', async () => {
+    it('a long Retry-After is not waited for', async () => {
       const date = 'Fri, 02 Jan 2026 03:04:05 GMT'
       const server = await serve((_request, response) =>
         page(response, 503, {date, 'retry-after': 'Fri, 02 Jan 2026 04:04:05 GMT'}),
@@ -501,7 +501,7 @@ describe('connection', () => {
       expect(clock.slept).to.deep.equal([])
     })
 
-    it('gets a write again only when it has not passed it on', async () => {
+    it('a write is retried only if the proxy has not forwarded it', async () => {
       for (const [status, times, provablyNotDone] of [
         [502, 1, false],
         [504, 1, false],
@@ -515,8 +515,8 @@ describe('connection', () => {
     })
   })
 
-  describe('giving up', () => {
-    it('ends a request under way when its signal is aborted, and says that it was sent', async () => {
+  describe('cancellation', () => {
+    it('an aborted signal ends a running request, and reports that it was sent', async () => {
       const abort = new AbortController()
       const server = await serve(() => abort.abort())
       const error = (await connect(server.url).request('post', '/nodes', {}, {signal: abort.signal}))._unsafeUnwrapErr()
@@ -534,7 +534,7 @@ describe('connection', () => {
       expect(server.received).to.deep.equal([])
     })
 
-    it('ends everything under way when closed, and sends nothing afterwards', async () => {
+    it('closing ends all running requests, and sends nothing afterwards', async () => {
       const holder: {connection?: Connection} = {}
       const server = await serve(() => holder.connection?.close())
       const connection = connect(server.url)
@@ -573,7 +573,7 @@ describe('connection', () => {
         errors: {x: request.body},
       })
 
-    it('shows none when inspected or printed', async () => {
+    it('an inspected or printed connection shows no secret', async () => {
       const server = await serve((_request, response) => answer(response, 200, {data: 1}))
       const connection = connect(server.url)
       await connection.request('get', '/version')
@@ -586,7 +586,7 @@ describe('connection', () => {
       for (const text of shown) expect(text).to.not.include(TOKEN_SECRET)
     })
 
-    it('shows none in errors, even when the server quotes them', async () => {
+    it('errors show no secret, even if the server quotes it', async () => {
       const server = await serve(mirror)
       const error = (
         await connect(server.url).request('post', '/nodes', {cipassword: 'hunter22', value: 'other&secret'})
@@ -603,7 +603,7 @@ describe('connection', () => {
       expect(error.message).to.include('[redacted]')
     })
 
-    it('shows none in debug lines, but method, path, parameters, status, time and endpoint', async () => {
+    it('debug lines show the method, path, parameters, status, time and endpoint, but no secret', async () => {
       const lines: string[] = []
       const server = await serve(mirror)
       const connection = connect(server.url, {}, {onDebug: (line) => lines.push(line)})

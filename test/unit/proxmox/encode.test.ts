@@ -22,7 +22,7 @@ describe('encodePath', () => {
     it(`makes ${JSON.stringify(given)} ${expected ?? 'impossible'}`, () => expect(encodePath(given)).to.equal(expected))
   }
 
-  it('lets every segment arrive as it was, and none become two', () => {
+  it('every path segment arrives unchanged, and none is split', () => {
     fc.assert(
       fc.property(fc.string({minLength: 1, unit: 'binary'}), (text) => {
         const path = encodePath(`/storage/${text.replaceAll('/', '%2F')}/content`)
@@ -47,18 +47,18 @@ describe('encodeForm', () => {
     expect(encodeForm({command: ['echo', 'a b', true]})).to.equal('command=echo&command=a+b&command=1')
   })
 
-  it('encodes what would end a value on the server', () => {
+  it('encodes characters that would end a value on the server', () => {
     expect(encodeForm({net0: 'virtio,bridge=vmbr0', description: 'a;b&c'})).to.equal(
       'net0=virtio%2Cbridge%3Dvmbr0&description=a%3Bb%26c',
     )
   })
 
-  it('is empty without parameters', () => {
+  it('the form is empty without parameters', () => {
     expect(encodeForm(undefined)).to.equal('')
     expect(encodeForm({})).to.equal('')
   })
 
-  it('leaves the parameters as they were', () => {
+  it('encoding does not change the parameters', () => {
     const params = {a: null, b: undefined, c: [1]}
     encodeForm(params)
     expect(params).to.deep.equal({a: null, b: undefined, c: [1]})

@@ -99,7 +99,7 @@ describe('endpoints', () => {
     for (const each of open.splice(0).reverse()) await each.close()
   })
 
-  it('uses the first that answers, and says which', async () => {
+  it('uses the first endpoint that responds, and reports it', async () => {
     const [first, second] = [await serve(one), await serve(one)]
     const connection = connect([first.url, second.url])
     expect(connection.endpoints.current).to.equal(undefined)
@@ -108,7 +108,7 @@ describe('endpoints', () => {
     expect(second.sockets()).to.equal(0)
   })
 
-  it('goes on to the next when nothing listens, for a write too', async () => {
+  it('fails over to the next endpoint if nothing listens, also for a write', async () => {
     const gone = await serve(one)
     await gone.close()
     const second = await serve(one)
@@ -116,7 +116,7 @@ describe('endpoints', () => {
     expect(second.received).to.have.length(1)
   })
 
-  it('lets a silent first endpoint cost its time once, and remembers it as last', async () => {
+  it('an unresponsive endpoint costs its timeout once, and is then tried last', async () => {
     const dead = await silent()
     const second = await serve(one)
     const connection = connect([dead.url, second.url])
@@ -155,7 +155,7 @@ describe('endpoints', () => {
     for (const at of [now - 301_000, now + 60_000]) expect(order(at)).to.deep.equal([first.url, second.url])
   })
 
-  it('moves on in the middle of a run, keeping to the one that answered', async () => {
+  it('fails over in the middle of a run, and stays with the new endpoint', async () => {
     const [first, second] = [await serve(one), await serve(one)]
     const connection = connect([first.url, second.url])
     expect(await ask(connection)).to.equal(first.url)
@@ -197,7 +197,7 @@ describe('endpoints', () => {
       })
     })
 
-    it('does not evade a changed certificate to another endpoint', async () => {
+    it('does not fail over to an endpoint with an untrusted certificate', async () => {
       const [first, second] = [await serve(stranger), await serve(one)]
       const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
@@ -232,7 +232,7 @@ describe('endpoints', () => {
       expect(third.received).to.deep.equal([])
     })
 
-    it('asks the first endpoint for the pins of the others, once', async () => {
+    it('learns the pins of the other endpoints from the first, once', async () => {
       const nodes = [{node: 'pve2', ssl_fingerprint: two.fingerprint}]
       const first = await serve(one, (_request, response) => answer(response, 200, {data: nodes}))
       const second = await serve(two)
@@ -277,7 +277,7 @@ describe('endpoints', () => {
       })
     })
 
-    it('follows a renewed certificate when the cluster itself tells of it', async () => {
+    it('accepts a renewed certificate that the cluster itself reports', async () => {
       let fingerprint = stranger.fingerprint
       const first = await serve(one, (_request, response) =>
         answer(response, 200, {data: [{node: 'pve2', ssl_fingerprint: fingerprint}]}),
@@ -363,7 +363,7 @@ describe('endpoints', () => {
       expect(left.sockets()).to.equal(0)
     })
 
-    it('holds a learned endpoint to the pin it was learned with', async () => {
+    it('a learned endpoint keeps the pin that it was learned with', async () => {
       const first = await serve(one)
       const second = await serve(stranger)
       memory.known = {
@@ -398,7 +398,7 @@ describe('endpoints', () => {
       expect(memory.saves).to.equal(1)
     })
 
-    it('learns nothing that leads elsewhere through a tunnel, nor an address without a pin', async () => {
+    it('learns no endpoint through a tunnel, and none without a pin', async () => {
       const first = await serve(one, (_request, response) =>
         answer(response, 200, {data: status('192.0.2.1', '127.0.0.2', 'nonsense/../x')}),
       )
@@ -407,7 +407,7 @@ describe('endpoints', () => {
       expect(connection.endpoints.list().map(({url}) => url)).to.deep.equal([first.url])
     })
 
-    it('keeps going when a reply is not what it should be', async () => {
+    it('continues after a malformed reply', async () => {
       for (const data of [null, 'text', [null, 1, {type: 'node'}, {node: 'pve1', ssl_fingerprint: 'AA'}], {a: 1}]) {
         const server = await serve(one, (_request, response) => answer(response, 200, {data}))
         const connection = connect([server.url])
@@ -441,7 +441,7 @@ describe('endpointCacheFile', () => {
     rmSync(folder, {recursive: true, maxRetries: 10})
   })
 
-  it('gives back what was saved, from a file of one’s own', () => {
+  it('the endpoint cache round-trips through a private file', () => {
     memoryFile().save(knowledge(pin))
     expect(memoryFile().load()).to.deep.equal(knowledge(pin))
     expect(statSync(file).mode & 0o777).to.equal(0o600)
@@ -449,7 +449,7 @@ describe('endpointCacheFile', () => {
     expect(readdirSync(join(folder, 'state'))).to.deep.equal(['lab.json'])
   })
 
-  it('knows nothing when there is no file, or a damaged one', () => {
+  it('a missing or damaged endpoint cache is empty', () => {
     const memory = memoryFile()
     expect(memory.load()).to.equal(undefined)
     memory.save(knowledge(pin))
@@ -459,7 +459,7 @@ describe('endpointCacheFile', () => {
     }
   })
 
-  it('takes over only what has the right shape', () => {
+  it('the endpoint cache ignores malformed entries', () => {
     const memory = memoryFile()
     memory.save(knowledge(pin))
     writeFileSync(
@@ -479,7 +479,7 @@ describe('endpointCacheFile', () => {
     })
   })
 
-  it('lets be what cannot be written', () => {
+  it('a read-only endpoint cache is ignored', () => {
     writeFileSync(join(folder, 'state'), 'a file where the folder should be')
     const memory = memoryFile()
     expect(() => memory.save(knowledge(pin))).to.not.throw()

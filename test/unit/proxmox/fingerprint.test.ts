@@ -51,7 +51,7 @@ describe('probeCertificate', () => {
     })
   })
 
-  it('refuses what is no address', async () => {
+  it('refuses an invalid address', async () => {
     for (const url of ['http://pve1.lan', 'https://pve1.lan/path', '']) {
       expect((await probeCertificate(url))._unsafeUnwrapErr(), url).to.have.property('kind', 'usage')
     }

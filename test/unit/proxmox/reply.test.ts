@@ -3,14 +3,14 @@ import {expect} from 'chai'
 import {readReply} from '../../../src/proxmox/reply.js'
 
 describe('readReply', () => {
-  it('keeps what stands beside the data', () => {
+  it('keeps the fields next to the data', () => {
     const body = JSON.stringify({data: [1], total: 7, changes: '+auto vmbr1', message: 'note\n'})
     expect(readReply({status: 200, reason: 'OK', body})).to.deep.equal({
       reply: {data: [1], total: 7, changes: '+auto vmbr1', message: 'note'},
     })
   })
 
-  it('leaves absent what was not sent', () => {
+  it('fields that were not sent stay absent', () => {
     expect(readReply({status: 200, reason: 'OK', body: '{"data":null}'})).to.deep.equal({reply: {data: null}})
   })
 
@@ -45,13 +45,13 @@ describe('readReply', () => {
     }
   })
 
-  it('calls a 200 without a JSON object no answer', () => {
+  it('a 200 without a JSON object is not a valid response', () => {
     for (const body of ['', '{"data":[1,', '<html>', '[]', 'null', '"OK"']) {
       expect(readReply({status: 200, reason: 'OK', body}), body).to.have.nested.property('problem.kind', 'protocol')
     }
   })
 
-  it('tells the page of a reverse proxy from an answer of Proxmox VE', () => {
+  it("distinguishes a reverse proxy's page from a Proxmox VE response", () => {
     const kindOf = (status: number, body: string) => {
       const read = readReply({status, reason: '', body})
       return 'problem' in read ? read.problem.kind : undefined

@@ -23,19 +23,19 @@ function again(problem: Problem, method: Method, attempt = 1, tookMs = 10): bool
 }
 
 describe('retryPause', () => {
-  it('repeats a GET after what may pass', () => {
+  it('retries a GET after a transient error', () => {
     for (const problem of [refused, lost, silent, proxy(595), proxy(596), proxy(599)])
       expect(again(problem, 'get')).to.equal(true)
   })
 
-  it('repeats a write only when nobody got it', () => {
+  it('retries a write only if it never arrived', () => {
     for (const method of ['post', 'put', 'delete'] as const) {
       for (const problem of [refused, proxy(595)]) expect(again(problem, method)).to.equal(true)
       for (const problem of [lost, silent, proxy(596), proxy(599)]) expect(again(problem, method)).to.equal(false)
     }
   })
 
-  it('never repeats what would end the same way', () => {
+  it('never retries a permanent error', () => {
     const problems: Problem[] = [
       proxy(500),
       proxy(401),
@@ -67,7 +67,7 @@ describe('retryPause', () => {
     expect(again(proxy(596), 'get', 1, 30_000)).to.equal(false)
   })
 
-  it('waits longer each time, and never all clients the same', () => {
+  it('retry pauses grow, with jitter', () => {
     const pause = (attempt: number, random: number) =>
       retryPause(lost, {repeatable: true, resendable: true, restartable: true, seen: false, attempt, tookMs: 1, random})
     expect([pause(1, 0), pause(1, 1), pause(2, 0), pause(2, 1)]).to.deep.equal([125, 250, 250, 500])
@@ -96,7 +96,7 @@ describe('retryPause', () => {
     }
   })
 
-  it('repeats what did not get the lock of its guest or of a file of the cluster', () => {
+  it('retries a request that did not get its guest lock or cluster file lock', () => {
     const repeats = (text: string, {attempt = 1, restartable = true, resendable = true} = {}) =>
       retryPause(
         {kind: 'status', status: 500, reason: text, text},
@@ -124,14 +124,14 @@ describe('retryPause', () => {
       expect(repeats(text), text).to.equal(false)
   })
 
-  it('repeats what a proxy turned away, also the creation of a guest', () => {
+  it('retries a request that a proxy rejected, even the creation of a guest', () => {
     const facts = {repeatable: false, restartable: false, seen: false, attempt: 1, tookMs: 10, random: 0}
     const busy: Problem = {kind: 'proxy', status: 429, reason: ''}
     expect(retryPause(busy, {...facts, resendable: true})).to.be.a('number')
     expect(retryPause(busy, {...facts, resendable: false})).to.equal(undefined)
   })
 
-  it('knows what locks guests before its task starts', () => {
+  it('recognizes requests that lock a guest before their task starts', () => {
     const locking = ['/nodes/pve1/qemu', '/nodes/pve1/lxc', '/nodes/pve1/lxc/200/clone']
     for (const path of locking) expect(locksFirst('post', path), path).to.equal(true)
     for (const path of ['/nodes/pve1/qemu/100/clone', '/nodes/pve1/lxc/200/status/start', '/nodes/pve1/vzdump'])

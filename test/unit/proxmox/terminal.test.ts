@@ -92,7 +92,7 @@ describe('terminals', () => {
     server.close()
   })
 
-  it('are joined with a ticket, typed at, resized and left', async () => {
+  it('a terminal connects with a ticket, receives input, resizes and disconnects', async () => {
     server.onMessage = (text, client) => {
       // the answer may come in pieces, and with the first of what is shown
       if (text.startsWith('root@pam!t:')) for (const part of ['O', 'Klog', 'in: ']) client.send(Buffer.from(part))
@@ -122,7 +122,7 @@ describe('terminals', () => {
     ])
   })
 
-  it('stay connected by asking for signs of life, and are lost without one', async () => {
+  it('a terminal sends keepalives, and is lost without a reply', async () => {
     const terminal = (await join({keepAliveMs: 50}))._unsafeUnwrap()!
     while (server.messages.filter((text) => text === '2').length < 4) await new Promise(setImmediate)
     await terminal.close()
@@ -134,7 +134,7 @@ describe('terminals', () => {
     expect(await silent.closed).to.equal('lost')
   })
 
-  it('end, or are lost, as their connection does', async () => {
+  it('a terminal ends or is lost together with its connection', async () => {
     server.onMessage = (text, client, socket) => {
       if (text.startsWith('root')) client.send('OK')
       else if (text === '0:1:e') socket.end()
@@ -150,14 +150,14 @@ describe('terminals', () => {
     }
   })
 
-  it('are not there when the ticket is turned down', async () => {
+  it('a refused ticket opens no terminal', async () => {
     for (const refuse of [(client: WebSocket) => client.send('NO'), (client: WebSocket) => client.terminate()]) {
       server.onMessage = (_text, client) => refuse(client)
       expect((await join())._unsafeUnwrap()).to.equal(undefined)
     }
   })
 
-  it('are told nothing by a connection to somebody else', async () => {
+  it('nothing is sent to a terminal on an untrusted server', async () => {
     connection.close()
     connection = connect(certificate.fingerprint.replace(/^../, (first) => (first === '00' ? '11' : '00')))
     const error = (await join())._unsafeUnwrapErr()
@@ -166,7 +166,7 @@ describe('terminals', () => {
     expect(JSON.stringify(error) + error.stack).not.to.contain('c2VjcmV0')
   })
 
-  it('say what they were waiting for when they are given up', async () => {
+  it('a cancelled terminal reports what it was waiting for', async () => {
     const abort = new AbortController()
     abort.abort()
     expect((await join({signal: abort.signal}))._unsafeUnwrapErr().problem).to.include({kind: 'aborted'})

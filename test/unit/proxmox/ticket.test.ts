@@ -129,7 +129,7 @@ describe('login with a password', () => {
     }
   })
 
-  it('says so when the login is refused, and does not try again by itself', async () => {
+  it('a refused login is reported, and not retried', async () => {
     const connection = connect({}, 'wrong password')
     const error = (await connection.request('get', '/version'))._unsafeUnwrapErr()
     expect(error.problem).to.include({kind: 'status', status: 401, text: 'authentication failure'})
@@ -154,7 +154,7 @@ describe('login with a password', () => {
     expect(realm.logins.at(-1)!.password).to.equal([...realm.valid][1])
   })
 
-  it('logs in anew when the ticket is past renewing, or its renewal is refused', async () => {
+  it('logs in again if the ticket is too old to renew, or its renewal is refused', async () => {
     const connection = connect()
     await connection.request('get', '/version')
     clock.advance(3 * HOUR)
@@ -168,7 +168,7 @@ describe('login with a password', () => {
     expect(realm.logins.at(-1)!.password).to.equal(PASSWORD)
   })
 
-  it('logs in once more when the server no longer takes the ticket, also for writes, and together', async () => {
+  it('logs in again once when the server rejects the ticket, also for writes and concurrent requests', async () => {
     const connection = connect()
     await connection.request('get', '/version')
     realm.valid.clear()
@@ -178,7 +178,7 @@ describe('login with a password', () => {
     expect(server.received.filter(({method, url}) => method === 'POST' && url.endsWith('qemu'))).to.have.length(8)
   })
 
-  it('gives up when the new ticket is not taken either', async () => {
+  it('gives up if the new ticket is rejected too', async () => {
     const connection = connect()
     realm.valid.add = function () {
       return this
@@ -265,7 +265,7 @@ describe('login with a password', () => {
       expect(requested).to.equal(1)
     })
 
-    it('says which factors would do when there is nobody to ask', async () => {
+    it('lists the accepted second factors without a terminal', async () => {
       realm.challenge = {totp: true, webauthn: {challenge: 'x'}}
       for (const otp of [undefined, () => Promise.resolve(undefined)]) {
         const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
@@ -275,7 +275,7 @@ describe('login with a password', () => {
       expect(requests()).to.deep.equal([])
     })
 
-    it('hands on that the question was cut off', async () => {
+    it('a cancelled second-factor prompt is passed on', async () => {
       realm.challenge = {totp: true}
       const otp: ConnectionDeps['otp'] = () => Promise.reject(new Error('prompt closed'))
       const outcome = await connect({otp})

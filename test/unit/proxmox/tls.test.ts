@@ -73,7 +73,7 @@ describe('trust in a server', () => {
     expect(server.received).to.deep.equal([])
   })
 
-  it('refuses a fingerprint that is none', async () => {
+  it('refuses an invalid fingerprint', async () => {
     const server = await serve(own)
     const error = (
       await connect(server, {kind: 'pin', fingerprint: 'nonsense'}).request('get', '/version')

@@ -125,7 +125,7 @@ describe('upload', () => {
     expect(buffered).to.be.lessThan(20 * MIB)
   })
 
-  it('takes a refusal that comes before the end, and sends no more', async () => {
+  it('accepts an early refusal, and stops sending', async () => {
     let arrived = 0
     const url = await serve((request, response) => {
       request.on('data', (chunk: Buffer) => {
@@ -147,7 +147,7 @@ describe('upload', () => {
     expect(arrived).to.be.lessThan(50 * MIB)
   })
 
-  it('is sent again when its task did not start, if it can be read again', async () => {
+  it('an upload is retried if its task did not start and its source can be read again', async () => {
     const received: string[] = []
     const url = await serve((request, response) => {
       let body = ''
@@ -166,7 +166,7 @@ describe('upload', () => {
     expect(received).to.deep.equal(['one two', 'one two'])
   })
 
-  it('that has another length than was said is not ended', async () => {
+  it('an upload with the wrong length is not completed', async () => {
     for (const sizeBytes of [6, 8]) {
       let whole = false
       const url = await serve((request) => request.resume().on('end', () => (whole = request.complete)))
@@ -178,7 +178,7 @@ describe('upload', () => {
     }
   })
 
-  it('knows whether the server may have acted when no answer comes', async () => {
+  it('an unanswered upload reports whether the server may have acted', async () => {
     const silent = await serve((request) => request.resume())
     const lost = (await connect(silent, 100).upload(PATH, form(text('one'))))._unsafeUnwrapErr()
     expect(lost.problem).to.include({kind: 'lost', reason: 'timeout'})
@@ -198,7 +198,7 @@ describe('upload', () => {
     expect(cut.provablyNotDone).to.equal(true)
   })
 
-  it('goes to no server with another certificate, and through the next endpoint where one does not accept connections', async () => {
+  it('an upload skips servers with another certificate, and fails over to the next endpoint', async () => {
     const server = await httpsServer(certificate, (_request, response) => answer(response, 200, {data: UPID}))
     open.push(server)
     const settings = {credentials: {kind: 'token', id: 'a@pve!b', secret: new Secret('c')}} as const
@@ -220,7 +220,7 @@ describe('upload', () => {
     expect(server.received).to.have.length(1)
   })
 
-  it('ends with the connection', async () => {
+  it('an upload ends with its connection', async () => {
     const url = await serve(() => {})
     const connection = connect(url)
     const sending = connection.upload(

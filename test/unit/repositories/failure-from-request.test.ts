@@ -248,7 +248,7 @@ const TEXTS: readonly (readonly [number, string, FailureKind, Record<string, unk
 
 describe('failureFromRequest', () => {
   for (const [status, text, kind, details] of TEXTS) {
-    it(`takes "${text}" for ${kind}`, () => {
+    it(`classifies "${text}" as ${kind}`, () => {
       const failed = refused(status, text)
       expect(failed.kind).to.equal(kind)
       expect(failed.message).to.equal(`Cannot clone VM 100: ${text}`)
@@ -256,7 +256,7 @@ describe('failureFromRequest', () => {
     })
   }
 
-  it('gives a hint with every kind but a state that is its own explanation', () => {
+  it('every failure kind has a hint, except self-explanatory states', () => {
     for (const [status, text] of TEXTS) {
       const failed = refused(status, text)
       const plain =
@@ -292,13 +292,13 @@ describe('failureFromRequest', () => {
       )
     })
 
-    it('sees what only root may set', () => {
+    it('recognizes settings that only root may change', () => {
       expect(refused(400, 'Parameter verification failed.', {force: 'Only root may use this option.'}).kind).to.equal(
         'permission',
       )
     })
 
-    it('tells the state of the server from a bad value', () => {
+    it('distinguishes a server state from an invalid value', () => {
       const kindOf = (text: string) => refused(400, 'Parameter verification failed.', {mp0: text}).kind
       for (const [text, kind] of [
         ['unable to hotplug mp0: no free loop device\n', 'conflict'],
@@ -321,25 +321,25 @@ describe('failureFromRequest', () => {
         expect(kindOf(text), text).to.equal(kind)
     })
 
-    it('says that a running guest has the change written down', () => {
+    it('reports that a running guest has the change pending', () => {
       const errors = {mp0: 'unable to hotplug mp0: no free loop device'}
       const failed = refused(400, 'Parameter verification failed.', errors, 'put', '/nodes/pve1/lxc/200/config')
       expect(failed.hint).to.contain('homelab proxmox lxc config set 200 --revert mp0')
     })
 
-    it('takes all that Proxmox VE says of bad values for usage', () => {
+    it("classifies all of Proxmox VE's invalid-value messages as usage errors", () => {
       const texts = validatorVectors().flatMap(({expect: {errors = {}}}) => Object.values(errors))
       expect(texts.length).to.be.greaterThan(500)
       expect(texts.filter((text) => isAboutState(text))).to.deep.equal([])
     })
 
-    it('copes with a 400 that says nothing', () => {
+    it('handles a 400 without a message', () => {
       expect(refused(400, '').message).to.equal('Cannot clone VM 100: a parameter is not accepted')
     })
   })
 
-  describe('rights', () => {
-    it('tells a refused login from a refused token', () => {
+  describe('privileges', () => {
+    it('distinguishes a refused login from a refused token', () => {
       const login = refused(401, 'authentication failure', undefined, 'post', '/access/ticket')
       expect(login).to.deep.include({
         kind: 'authentication',
@@ -381,7 +381,7 @@ describe('failureFromRequest', () => {
       }
     })
 
-    it('knows what a token may never do', () => {
+    it('recognizes operations that a token may never do', () => {
       const ticket = "Permission check failed (URI '/access/password' not available with API token, need proper ticket."
       expect(refused(403, ticket)).to.deep.include({
         kind: 'permission',
@@ -395,23 +395,23 @@ describe('failureFromRequest', () => {
       }
     })
 
-    it('takes a missing pool for what it is', () => {
+    it('recognizes a missing pool', () => {
       expect(refused(403, "Permission check failed (pool 'nopool' does not exist)").kind).to.equal('not-found')
     })
 
-    it('copes with a 403 that names nothing', () => {
+    it('handles a 403 without details', () => {
       expect(refused(403, 'Permission check failed')).to.include({kind: 'permission'})
     })
   })
 
-  it('takes an unknown method for a version that lacks it', () => {
+  it('an unknown method means that the version lacks it', () => {
     expect(refused(501, "Method 'GET /nodes/n1/lxc/200/migrate' not implemented", undefined, 'get').kind).to.equal(
       'not-supported',
     )
   })
 
-  describe('nodes that do not answer', () => {
-    it('knows that a 595 did nothing, whatever was asked', () => {
+  describe('unreachable nodes', () => {
+    it('a 595 means that nothing happened, for any request', () => {
       for (const method of ['get', 'post'] as const) {
         for (const text of ['No route to host', 'Connection refused']) {
           const failed = refused(595, text, undefined, method, '/nodes/pve2/qemu')
@@ -424,7 +424,7 @@ describe('failureFromRequest', () => {
       }
     })
 
-    it('does not know what a write did that ended in 596 or 599', () => {
+    it('a write that ends in 596 or 599 has an unknown outcome', () => {
       for (const status of [596, 597, 599]) {
         const failed = refused(status, 'Connection timed out', undefined, 'put', '/nodes/pve2/qemu/100/config')
         expect(failed.kind).to.equal('outcome-unknown')
@@ -435,7 +435,7 @@ describe('failureFromRequest', () => {
       }
     })
 
-    it('tells an answer that was broken off from a node that is silent', () => {
+    it('distinguishes a truncated response from an unresponsive node', () => {
       const path = '/nodes/pve1/qemu/100/agent/file-read'
       const failed = refused(596, 'Broken pipe', undefined, 'get', path)
       expect(failed).to.deep.include({
@@ -447,7 +447,7 @@ describe('failureFromRequest', () => {
       expect(isResponseAborted(refused(596, 'Connection timed out', undefined, 'get', path))).to.equal(false)
     })
 
-    it('knows that a 596 for want of TLS did nothing', () => {
+    it('a 596 from a TLS failure means that nothing happened', () => {
       const failed = refused(
         596,
         'error:0A000086:SSL routines::certificate verify failed',
@@ -460,7 +460,7 @@ describe('failureFromRequest', () => {
   })
 
   describe('connections', () => {
-    it('is unreachable when no endpoint took a connection, and names them', () => {
+    it('the cluster is unreachable if no endpoint accepts a connection, and the error names them', () => {
       const failed = translate({
         kind: 'not-connected',
         reason: 'timeout',
@@ -482,7 +482,7 @@ describe('failureFromRequest', () => {
       expect(failed.hint).to.include('AA:AA').and.include('BB:BB').and.include(`homelab auth login ${ENDPOINT}`)
     })
 
-    it('tells an untrusted certificate from a changed one', () => {
+    it('distinguishes an untrusted certificate from a changed one', () => {
       expect(translate({kind: 'certificate-untrusted', code: 'DEPTH_ZERO_SELF_SIGNED_CERT'}).kind).to.equal(
         'certificate-untrusted',
       )
@@ -495,7 +495,7 @@ describe('failureFromRequest', () => {
       expect(failed.hint).to.include('BB:BB').and.include('first endpoint')
     })
 
-    it('does not know the outcome of a write whose answer was lost, and says so of no read and no login', () => {
+    it('a lost response gives an unknown outcome for writes, but not for reads and logins', () => {
       const lost: Problem = {kind: 'lost', reason: 'reset'}
       expect(translate(lost).kind).to.equal('outcome-unknown')
       expect(translate(lost).details).to.include({method: 'post', path: '/nodes/pve1/qemu/100/clone'})
@@ -503,12 +503,12 @@ describe('failureFromRequest', () => {
       expect(translate(lost, 'post', '/access/ticket').kind).to.equal('unreachable')
     })
 
-    it('does not take long to read a text of a server that means harm', () => {
+    it('hostile server text is parsed quickly', () => {
       const text = "can't lock file '".repeat(1_000_000)
       expect(refused(500, text).kind).to.equal('unexpected')
     })
 
-    it('says that a proxy answered, and does not know the outcome of a write that it may have passed on', () => {
+    it("a proxy's response is reported as such, and a write that it may have forwarded has an unknown outcome", () => {
       const page = (status: number): Problem => ({kind: 'proxy', status, reason: 'Sorry'})
       for (const status of [502, 503, 504]) {
         expect(translate(page(status))).to.include({kind: 'outcome-unknown'})
@@ -521,14 +521,14 @@ describe('failureFromRequest', () => {
       expect(hint).to.contain('limits the size')
     })
 
-    it('does not know the outcome of a write that was answered 200 and nonsense', () => {
+    it('a write that gets a malformed 200 has an unknown outcome', () => {
       const nonsense: Problem = {kind: 'protocol', status: 200, detail: 'empty response'}
       expect(translate(nonsense).kind).to.equal('outcome-unknown')
       expect(translate(nonsense, 'get').kind).to.equal('protocol-error')
       expect(translate({...nonsense, status: 301}).kind).to.equal('protocol-error')
     })
 
-    it('knows that a file that was not sent to its end was not stored', () => {
+    it('an incomplete upload counts as not stored', () => {
       const broken = translate({kind: 'unfinished', reason: 'reset', sentBytes: 1000})
       expect(broken).to.include({kind: 'unreachable'})
       expect(broken.message).to.include('after 1000 bytes, so nothing was stored')
@@ -539,19 +539,19 @@ describe('failureFromRequest', () => {
       )
     })
 
-    it('is interrupted when the caller gave up, with a hint if it was sent', () => {
+    it('a cancelled request is interrupted, with a hint if it was sent', () => {
       expect(translate({kind: 'aborted', sent: true}))
         .to.include({kind: 'interrupted'})
         .and.to.have.property('hint')
       expect(translate({kind: 'aborted', sent: false})).to.not.have.property('hint')
     })
 
-    it('is an authentication failure when a second factor is missing', () => {
+    it('a missing second factor is an authentication failure', () => {
       expect(translate({kind: 'second-factor', methods: ['totp']}).kind).to.equal('authentication')
       expect(translate({kind: 'second-factor', methods: []}).hint).to.include('API token')
     })
 
-    it('does not hide what is a bug', () => {
+    it('a bug is not hidden as a request failure', () => {
       expect(failureFromRequest(new TypeError('x is not a function'), {what: 'list'})).to.deep.equal({
         kind: 'unexpected',
         message: 'Cannot list: x is not a function',
@@ -559,8 +559,8 @@ describe('failureFromRequest', () => {
     })
   })
 
-  describe('questions to a failure', () => {
-    it('answer for theirs and no other', () => {
+  describe('failure predicates', () => {
+    it('each failure predicate matches only its own failure', () => {
       const samples = {
         taken: refused(500, "VM 101 already exists on node 'n1'"),
         local: refused(500, "can't clone VM to node 'n2' (VM uses local storage)"),
@@ -662,7 +662,7 @@ describe('classifyTaskExit', () => {
     ['task 1 of 2: not of a known kind', 'task-failed', 'task-failed'],
   ]
   for (const [text, kind, reason] of cases) {
-    it(`takes "${text}" for ${kind} (${reason})`, () => {
+    it(`classifies "${text}" as ${kind} (${reason})`, () => {
       expect(classifyTaskExit(text)).to.have.property('kind', kind)
       expect(classifyTaskExit(text).details.reason).to.equal(reason)
       expect(classifyTaskExit(text).kind).to.equal(kind)

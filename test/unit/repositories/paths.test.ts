@@ -15,7 +15,7 @@ const classes = new Map(
 )
 
 describe('requests of repositories', () => {
-  it('are each made in one class only', () => {
+  it('each request is made in only one repository', () => {
     const users = new Map<string, Set<string>>()
     for (const [name = '', declared] of classes) {
       for (const request of requestsIn(declared)) users.set(request, (users.get(request) ?? new Set()).add(name))

@@ -10,7 +10,7 @@ describe('disks of nodes', () => {
     return disk!
   }
 
-  it('turns the life that is left into wear', async () => {
+  it('converts the remaining life into wear', async () => {
     expect((await listed({wearout: 97})).wearFraction).to.equal(0.03)
     expect((await listed({wearout: '100'})).wearFraction).to.equal(0)
     expect(await listed({wearout: 'N/A'})).not.to.have.property('wearFraction')

@@ -10,7 +10,7 @@ describe('options that Proxmox VE would refuse', () => {
       reason,
     ])
 
-  it('are all named at once, in words and one line', async () => {
+  it('all invalid options are named at once, in one line', async () => {
     expect(
       await reasons({cores: 'two', acpi: 'maybe', net0: 'virtio,bridge=vmbr0,tag=5000', bios: 'efi', onboot: true}),
     ).to.deep.equal([
@@ -21,17 +21,17 @@ describe('options that Proxmox VE would refuse', () => {
     ])
   })
 
-  it('depend on the release; one that is newer than the descriptions decides for itself', async () => {
+  it('valid options depend on the release, and a newer release validates them itself', async () => {
     expect(await reasons({ciupgrade: true}, '7.4')).to.deep.equal([['ciupgrade', 'unknown to Proxmox VE 7.4']])
     expect(await reasons({ciupgrade: true}, '8.0')).to.deep.equal([])
     expect(await reasons({cores: 'two'}, '9.9')).to.deep.equal([])
   })
 
-  it('leave custom CPU models to the server', async () => {
+  it('custom CPU models are validated by the server', async () => {
     expect(await reasons({cpu: 'custom-mine'})).to.deep.equal([])
   })
 
-  it('never show a secret', async () => {
+  it('an invalid option never shows a secret', async () => {
     const options = {password: new Secret('abc'), ostemplate: 'local:vztmpl/a.tar.zst'}
     const refused = await refusedOptions({type: 'lxc', existing: false, options, release: '9.1'})
     expect(refused).to.deep.equal([

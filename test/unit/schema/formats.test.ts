@@ -229,20 +229,20 @@ const CASES: Readonly<
 
 describe('formats', () => {
   for (const [format, {right, wrong}] of Object.entries(CASES)) {
-    it(`${format}: takes what is right and says what is wrong`, () => {
+    it(`${format}: accepts valid values, and explains invalid ones`, () => {
       for (const value of right) expect(problem(format, value), value).to.equal(undefined)
       for (const [value, text] of Object.entries(wrong)) expect(problem(format, value), value).to.equal(`${text}\n`)
     })
   }
 
-  it('follow the version', () => {
+  it('formats depend on the version', () => {
     expect(problem('pve-poolid', 'a/b', '7.4')).to.equal("pool name 'a/b' contains invalid characters\n")
     expect(problem('pve-priv-list', 'VM.Monitor', '8.4')).to.equal(undefined)
     expect(problem('disk-size', '4GiB', '8.4')).to.equal('value does not look like a valid disk size: 4GiB\n')
     expect(problem('pve-storage-content', 'import', '7.4')).to.equal("invalid content type 'import'\n")
   })
 
-  it('are known wherever a schema uses one', () => {
+  it('every format that a schema uses is implemented', () => {
     const unknown = new Set<string>()
     for (const version of PVE_VERSIONS) {
       const schema = loadSchema(version)

@@ -3,7 +3,7 @@ import {loadSchema, PVE_VERSIONS} from '../../../src/schema/schema.js'
 import {schemaPattern} from '../../../src/schema/perl-regexp.js'
 
 describe('schemaPattern', () => {
-  it('is anchored at both ends, around the text and not around its alternatives', () => {
+  it('a pattern is anchored around the whole text, not around its alternatives', () => {
     expect(schemaPattern('ab').test('xab')).to.equal(false)
     expect(schemaPattern('ab').test('abx')).to.equal(false)
     expect(schemaPattern('ab|cd').test('abx')).to.equal(true)
@@ -25,7 +25,7 @@ describe('schemaPattern', () => {
     expect(pattern.test('aBDG')).to.equal(false)
   })
 
-  it('knows a count without a lower bound, and a point that is no line feed', () => {
+  it('supports a count without a lower bound, and a dot that excludes line feeds', () => {
     expect(schemaPattern('[a-z]{,2}').test('')).to.equal(true)
     expect(schemaPattern('[a-z]{,2}').test('abc')).to.equal(false)
     expect(schemaPattern('a.b').test('a\u2028b')).to.equal(true)

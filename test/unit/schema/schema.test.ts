@@ -66,7 +66,7 @@ describe('Schema.match', () => {
 describe('MethodSchema', () => {
   const schema = loadSchema('9.2')
 
-  it('says where a call runs and who may make it', () => {
+  it('a method schema has its target node and its permissions', () => {
     const clone = schema.find('POST', '/nodes/{node}/qemu/{vmid}/clone')
     expect(clone).to.include({version: '9.2', protected: true, proxyto: 'node', allowToken: true, returns: 'string'})
     expect(schema.find('PUT', '/access/password')?.allowToken).to.equal(false)
@@ -74,7 +74,7 @@ describe('MethodSchema', () => {
     expect(schema.find('POST', '/nodes/{node}/execute')?.permissions).to.equal(undefined)
   })
 
-  it('keeps what is derived from it', () => {
+  it('a method schema caches derived values', () => {
     let runs = 0
     const derive = (method: MethodSchema): {template: string} => {
       runs++

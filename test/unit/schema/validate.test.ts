@@ -48,7 +48,7 @@ describe('validateParameters', () => {
     })
   })
 
-  it('joins a repeated key for a list in text, since 8', () => {
+  it('joins a repeated key into a list string, since version 8', () => {
     const raw = {...vm, delete: ['net0', 'net1']}
     expect(paramsOf('8.4', 'PUT', CONFIG, raw)).to.include({delete: 'net0,net1'})
     expect(errorsOf('7.4', 'PUT', CONFIG, raw)).to.deep.equal({delete: "type check ('string') failed - got ARRAY"})
@@ -65,7 +65,7 @@ describe('validateParameters', () => {
     })
   })
 
-  it('takes null for absent', () => {
+  it('treats null as absent', () => {
     expect(errorsOf('8.4', 'POST', CREATE, {node: 'pve1', vmid: null, name: null, x: null})).to.deep.equal({
       vmid: MISSING,
       x: UNKNOWN,
@@ -133,7 +133,7 @@ describe('validateParameters', () => {
     expect(errorsOf('8.4', 'GET', '/version', {x: '1'})).to.deep.equal({x: UNKNOWN})
   })
 
-  it('survives names that JavaScript objects have by themselves', () => {
+  it('handles parameter names that JavaScript objects inherit', () => {
     const raw = JSON.parse('{"__proto__": "1", "constructor": "2", "toString": "3"}') as RawParams
     const result = validate('8.4', 'GET', '/version', raw)
     expect(result.ok).to.equal(false)
@@ -179,7 +179,7 @@ describe('validateParameters', () => {
     })
   })
 
-  it('answers at once to what makes a regular expression backtrack', () => {
+  it('input that would cause backtracking is validated quickly', () => {
     const reference = 'a'.repeat(5000)
     const raw = {node: 'n', storage: 'local', reference}
     expect(errorsOf('9.2', 'POST', '/nodes/{node}/storage/{storage}/oci-registry-pull', raw)).to.deep.equal({
@@ -197,7 +197,7 @@ describe('validateParameters', () => {
 describe('property strings', () => {
   const config = (raw: RawParams): Record<string, string> => errorsOf('8.4', 'PUT', CONFIG, {...vm, ...raw})
 
-  it('accept words for booleans, aliases, and the model as a key', () => {
+  it('property strings accept words for booleans, aliases, and the model as a key', () => {
     expect(config({net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=yes,link_down=off'})).to.deep.equal({})
     expect(config({scsi0: 'volume=local:vm-100-disk-0,iothread=on'})).to.deep.equal({})
     expect(config({scsi0: 'local:vm-100-disk-0,backup=maybe'})).to.deep.equal({
@@ -205,7 +205,7 @@ describe('property strings', () => {
     })
   })
 
-  it('refuse keys given twice, values without a key, and keys without a value', () => {
+  it('property strings refuse duplicate keys, values without a key, and keys without a value', () => {
     expect(config({net0: 'virtio,bridge=a,bridge=b'})).to.deep.equal({
       net0: 'invalid format - duplicate key in comma-separated list property: bridge\n',
     })
@@ -223,7 +223,7 @@ describe('property strings', () => {
     })
   })
 
-  it('list all problems by name', () => {
+  it('property strings list all errors by name', () => {
     expect(config({ipconfig0: 'gw=10.0.0.1,ip6=x'})).to.deep.equal({
       ipconfig0:
         "invalid format - format error\nipconfig0.ip: missing property - 'ipconfig0.gw' requires this property\n" +
@@ -231,7 +231,7 @@ describe('property strings', () => {
     })
   })
 
-  it('know the rules of a whole string', () => {
+  it('property strings apply rules that span several keys', () => {
     expect(config({cpu: 'host'})).to.deep.equal({})
     expect(config({cpu: 'cputype=x86-64-v2-AES,flags=+aes;-pcid'})).to.deep.equal({})
     expect(errorsOf('7.4', 'PUT', CONFIG, {...vm, cpu: 'x86-64-v2-AES'})).to.have.property('cpu')

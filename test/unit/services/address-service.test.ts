@@ -32,7 +32,7 @@ const silent = failure('conflict', 'nobody answers', {details: {reason: 'agent-n
 const stopped = failure('conflict', 'not running', {details: {reason: 'not-running'}})
 
 describe('AddressService', () => {
-  it('takes what the agent tells', async () => {
+  it('uses the addresses that the agent reports', async () => {
     const found = await service({agent: inside('192.0.2.7/24')}).find(vm)
     expect(found._unsafeUnwrap()).to.deep.include({source: 'agent'})
     expect(found._unsafeUnwrap().addresses[0]).to.include({address: '192.0.2.7', net: 'net0'})
@@ -52,7 +52,7 @@ describe('AddressService', () => {
     expect(failed.hint).to.contain('homelab proxmox vm show web')
   })
 
-  it('says how to start a VM that does not run', async () => {
+  it('explains how to start a stopped VM', async () => {
     const failed = (await service({agent: stopped}).find(vm))._unsafeUnwrapErr()
     expect(failed.hint).to.equal('Start it first: homelab proxmox vm start web')
   })
@@ -63,7 +63,7 @@ describe('AddressService', () => {
     expect((await service({config, agent: denied}).find(vm))._unsafeUnwrapErr()).to.deep.equal(denied)
   })
 
-  it('gives an empty list while a running guest has no address, and a failure to who needs one', async () => {
+  it('a running guest without an address gives an empty list, or a failure if one is required', async () => {
     const noneYet = service({agent: [{name: 'eth0', mac, addresses: []}]})
     expect((await noneYet.find(vm))._unsafeUnwrap().addresses).to.deep.equal([])
     expect((await noneYet.first(vm, {family: 6}))._unsafeUnwrapErr()).to.include({
@@ -72,27 +72,27 @@ describe('AddressService', () => {
     })
   })
 
-  it('names the cards there are when another is asked for', async () => {
+  it('an unknown NIC lists the existing ones', async () => {
     const failed = (await service({}).find(vm, {net: 'net3'}))._unsafeUnwrapErr()
     expect(failed).to.include({kind: 'not-found', hint: 'Network cards: net0'})
   })
 
-  describe('of containers', () => {
+  describe('containers', () => {
     const config = {net0: `name=eth0,bridge=vmbr0,hwaddr=${mac},ip=192.0.2.9/24`}
 
-    it('takes what the node sees', async () => {
+    it('uses the container addresses that the node reports', async () => {
       const found = (await service({config, interfaces: inside('192.0.2.8/24')}).find(container))._unsafeUnwrap()
       expect(found.source).to.equal('interfaces')
       expect(found.addresses[0]).to.include({address: '192.0.2.8', net: 'net0', interface: 'eth0'})
     })
 
-    it('takes the configuration when it is stopped', async () => {
+    it('uses the configuration of a stopped container', async () => {
       const found = (await service({config}).find(container))._unsafeUnwrap()
       expect(found.addresses[0]).to.include({address: '192.0.2.9', source: 'config', interface: 'eth0'})
       expect(found.insteadOf?.details).to.include({reason: 'not-running'})
     })
 
-    it('takes the configuration where the server is too old to tell, without asking it', async () => {
+    it('uses the configuration without a request if the server is too old', async () => {
       const requested = failure('unexpected', 'this path does not exist there')
       const found = (await service({config, interfaces: requested, release: '8.0'}).find(container))._unsafeUnwrap()
       expect(found.source).to.equal('config')

@@ -48,7 +48,7 @@ describe('addressesOfMany', () => {
     expect(Object.fromEntries(most)).to.deep.equal({pve1: 4, pve2: 4})
   })
 
-  it('keeps the order, leaves out what nobody knows, and says of whom', async () => {
+  it('keeps the order, omits unknown addresses, and names their guests', async () => {
     const guests = [guest(1, 'pve1'), guest(2, 'pve1', 'stopped'), guest(3, 'pve1')]
     const found = await addressesOfMany(guests, {find: finder([1]).find}, signal)
     expect(found.guests.map(({vmid}) => vmid)).to.deep.equal([1, 2, 3])

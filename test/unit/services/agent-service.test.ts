@@ -50,14 +50,14 @@ function world(
 const waitOptions = {deadline: 10 * 60_000}
 
 describe('AgentService.exec', () => {
-  it('asks more and more seldom until the command has ended', async () => {
+  it('polls with growing intervals until the command has ended', async () => {
     const {service, log} = world([running, running, running, ended])
     expect((await service.exec(vm, {command: ['make']}, waitOptions))._unsafeUnwrap()).to.include({pid: 7, exitCode: 0})
     expect(log).to.deep.include({requested: 4, sent: [['pve1', ['make']]]})
     expect(log.slept).to.be.lessThan(400)
   })
 
-  it('sends the words to an old server as one text that ends each of them', async () => {
+  it('sends the arguments to an old server as one terminated string', async () => {
     const {service, log} = world([ended], {release: '7.4'})
     await service.exec(vm, {command: ['sh', '-c', 'a, b;  c']}, waitOptions)
     expect(log.sent).to.deep.equal([['pve1', 'sh\0-c\0a, b;  c\0']])
@@ -80,7 +80,7 @@ describe('AgentService.exec', () => {
     ])
   })
 
-  it('bears an agent that is busy for a while, and gives up on one that stays silent', async () => {
+  it('tolerates a busy agent, and gives up on an unresponsive one', async () => {
     const busy = world([running, silent, silent, ended])
     expect((await busy.service.exec(vm, {command: ['dd']}, waitOptions)).isOk()).to.equal(true)
     const gone = world([running, silent])
@@ -90,14 +90,14 @@ describe('AgentService.exec', () => {
     expect(gone.log.slept).to.be.within(30_000, 40_000)
   })
 
-  it('says with its process id that a command goes on when the time is up', async () => {
+  it('a timeout reports the process ID of the running command', async () => {
     const {service} = world([running])
     const failed = (await service.exec(vm, {command: ['sleep', '9']}, {deadline: 5000}))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('timeout')
     expect(failed.hint).to.contain('homelab proxmox vm exec web -- kill 7')
   })
 
-  it('does not know whether a command was started when the agent fell silent over it', async () => {
+  it('the outcome is unknown if the agent stops responding while starting a command', async () => {
     const fell = failure('conflict', 'got timeout', {details: {reason: 'agent-fell-silent'}})
     const {service, log} = world([ended], {started: () => errAsync(fell)})
     const failed = (await service.exec(vm, {command: ['true']}, waitOptions))._unsafeUnwrapErr()

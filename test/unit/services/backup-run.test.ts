@@ -125,7 +125,7 @@ describe('backing up a guest', () => {
     })
   }
 
-  it('waits for nothing on request', async () => {
+  it('a backup does not wait with --no-wait', async () => {
     const {did, service} = setUp({tasks: [[task(101)], []]})
     const detached = {...OPTIONS, detach: true}
     expect((await service.run(db, REQUEST, detached))._unsafeUnwrap()).to.include({upid: 'task of 101', adopted: true})

@@ -67,7 +67,7 @@ function setUp() {
 const report = (exitStatus: string) =>
   ({upid: UPID, outcome: exitStatus === 'OK' ? 'ok' : 'failed', exitStatus, durationSeconds: 1}) as const
 
-describe('whether there is a backup', () => {
+describe("detecting a backup's result", () => {
   const scenes: {
     title: string
     exitStatus: string
@@ -150,7 +150,7 @@ describe('whether there is a backup', () => {
     },
   ]
   for (const {title, exitStatus, log, lists, result, looks, warned} of scenes) {
-    it(`is judged by the storage: ${title}`, async () => {
+    it(`the storage decides whether a backup exists: ${title}`, async () => {
       const {backups, clock, pve} = setUp()
       backups.list.callsFake(inTurn<BackupVolume[]>(...lists))
       const judged = await pve
@@ -168,7 +168,7 @@ describe('whether there is a backup', () => {
     })
   }
 
-  it('is asked again on its new node when the guest has moved', async () => {
+  it('the backup is checked on the new node if the guest has moved', async () => {
     const {cluster, pve} = setUp()
     cluster.resources.callsFake(() => okAsync({nodes: [], guests: [{...db, node: 'b'}], storages: []}))
     const log = ['ERROR: Backup of VM 101 failed - unable to find VM 101']
@@ -178,7 +178,7 @@ describe('whether there is a backup', () => {
     expect(judged._unsafeUnwrap()).to.equal('moved')
   })
 
-  it('is seen through another node when its own is gone', async () => {
+  it('the backup is checked through another node if its own is gone', async () => {
     const {backups, cluster, pve} = setUp()
     cluster.resources.callsFake(() => {
       const on = (node: string, available: boolean) => ({storage: 'nas', node, available}) as never
@@ -222,7 +222,7 @@ describe('waiting for a backup', () => {
   const running = {running: true, startedAt: new Date(0)}
   const over = {running: false, exitStatus: 'OK', startedAt: new Date(0)}
 
-  it('asks until the task has ended, also past errors of the connection', async () => {
+  it('polls until the backup task has ended, despite connection errors', async () => {
     const {clock, pve, tasks} = setUp()
     tasks.status.callsFake(inTurn(running, away, failure('protocol-error', 'a page of a proxy'), running, over))
     const told: (string | undefined)[] = []
@@ -234,7 +234,7 @@ describe('waiting for a backup', () => {
     expect(told).to.deep.equal([UPID, undefined])
   })
 
-  it('ends with the time, and names the task', async () => {
+  it('a backup wait times out, and names the task', async () => {
     const {clock, pve, tasks} = setUp()
     tasks.status.callsFake(inTurn(running))
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000})
@@ -242,14 +242,14 @@ describe('waiting for a backup', () => {
     expect(clock.now()).to.equal(5000)
   })
 
-  it('ends at Ctrl-C without another question', async () => {
+  it('Ctrl-C ends a backup wait without another request', async () => {
     const {pve, tasks} = setUp()
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000, signal: AbortSignal.abort()})
     expect(done._unsafeUnwrapErr()).to.include({kind: 'interrupted', upid: UPID})
     expect(tasks.status.callCount).to.equal(0)
   })
 
-  it('ends with what is about the login', async () => {
+  it('an authentication failure ends a backup wait', async () => {
     const {pve, tasks} = setUp()
     tasks.status.callsFake(inTurn<never>(failure('permission', 'no')))
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000})
@@ -274,7 +274,7 @@ describe('waiting for a backup', () => {
     expect(clock.now()).to.equal(80_000)
   })
 
-  it('tells how far the guest is, and that another backup comes first', async () => {
+  it("reports the guest's progress, and a backup that is queued before it", async () => {
     const {pve, tasks} = setUp()
     tasks.status.callsFake(inTurn(running, running, running, over))
     const log = [
@@ -291,7 +291,7 @@ describe('waiting for a backup', () => {
   })
 })
 
-describe('beginning a backup', () => {
+describe('starting a backup', () => {
   const task = (id: number, state: TaskSummary['state'] = 'running'): TaskSummary => ({
     upid: `UPID:a:0000000${id}:00000001:6B01763${id}:vzdump:101:root@pam:`,
     node: 'a',
@@ -306,7 +306,7 @@ describe('beginning a backup', () => {
       .service(BackupSubmission)
       .send(guest, {...nas, type}, {mode: 'snapshot', ...wish}, new Set([task(1).upid]), {deadline: 1e9})
 
-  it('sends what fits the storage and the guest', async () => {
+  it('sends the options that suit the storage and the guest', async () => {
     for (const [wish, where, sent] of [
       [{compress: 'zstd', fleecing: 'lvm'}, {}, {compress: 'zstd', fleecing: 'lvm'}],
       [{compress: 'zstd'}, {type: 'pbs'}, {}],
@@ -322,7 +322,7 @@ describe('beginning a backup', () => {
     }
   })
 
-  it('keeps older backups in another way where the login may not do it in the first', async () => {
+  it('keeps older backups with another option if the login may not use the first', async () => {
     const {backups, pve} = setUp()
     backups.run.callsFake(inTurn<string>(failure('permission', 'no'), UPID))
     expect((await send(pve, {remove: false}))._unsafeUnwrap()).to.equal(UPID)
@@ -333,7 +333,7 @@ describe('beginning a backup', () => {
     expect(backups.run.callCount).to.equal(1)
   })
 
-  it('finds the task of a lost answer among those that were there before', async () => {
+  it('distinguishes the task of a lost response from earlier tasks', async () => {
     const {backups, clock, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn([task(1)], [task(1), task(2)]))
@@ -342,7 +342,7 @@ describe('beginning a backup', () => {
     expect(backups.run.callCount).to.equal(1)
   })
 
-  it('sends it once more when no task is found, and then says that nobody knows', async () => {
+  it('resends once if no task is found, and then reports an unknown outcome', async () => {
     const {backups, clock, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn([task(1)]))
@@ -350,7 +350,7 @@ describe('beginning a backup', () => {
     expect([backups.run.callCount, clock.slept.length]).to.deep.equal([2, 6])
   })
 
-  it('is not requested again while the tasks cannot be listed: there may be a first backup', async () => {
+  it('a backup is not requested again while the tasks cannot be listed', async () => {
     const {backups, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn<TaskSummary[]>(away))
@@ -358,7 +358,7 @@ describe('beginning a backup', () => {
     expect(backups.run.callCount).to.equal(1)
   })
 
-  it('gives way to one that was begun at the same moment before it', async () => {
+  it('yields to a concurrent backup that started first', async () => {
     const sameSecond = task(3).upid.replace('00000003', '00000002')
     for (const [listed, first, known = [task(1).upid]] of [
       [[task(3), task(2)], task(2).upid],
@@ -409,7 +409,7 @@ describe('pruning backups', () => {
     })
   }
 
-  it('sends nothing where nothing is to go', async () => {
+  it('pruning sends no request if nothing expires', async () => {
     const {backups, pve} = setUp()
     await pve.service(BackupPruneService).prune({...plan, removed: 0}, {deadline: 1e9})
     expect(backups.prune.callCount).to.equal(0)
@@ -445,14 +445,14 @@ describe('pruning backups', () => {
       )
     }
 
-    it('take the word of the server only where it fits the rules', async () => {
+    it('a prune plan trusts the server only if it agrees with the rules', async () => {
       expect(await planFor([entry(2, 'keep'), entry(1, 'remove')])).to.deep.equal([1])
       expect(await planFor([entry(3, 'protected'), entry(2, 'keep'), entry(1, 'remove')])).to.deep.equal([1])
       expect(await planFor([entry(2, 'remove'), entry(1, 'keep')])).to.equal('refused retention-differs')
       expect(await planFor([entry(2, 'remove'), entry(1, 'keep')], {trustServer: true})).to.deep.equal([1])
     })
 
-    it('are refused where a backup is dated in the future and another would go for it', async () => {
+    it('a prune is refused if a future-dated backup would displace another', async () => {
       const now = Date.UTC(2026, 0, 1, 12)
       expect(await planFor([entry(2, 'keep'), entry(1, 'remove')], {now})).to.equal('refused dated-in-future')
       expect(await planFor([entry(2, 'keep')], {now})).to.deep.equal([0])
@@ -507,7 +507,7 @@ interface Deletion {
 }
 
 describe('a second backup of the same guest', () => {
-  it('is stopped, and its end awaited', async () => {
+  it('a duplicate backup is stopped, and its end is awaited', async () => {
     const {pve, tasks} = setUp()
     const submission = pve.service(BackupSubmission)
     await submission.cancel('nonsense', db, {deadline: 9})

@@ -81,7 +81,7 @@ describe('cloning', () => {
     expect(guests.clone.callCount).to.equal(1)
   })
 
-  it("does not take the task of a neighbour's VMID for ours, also when both answers are lost", async () => {
+  it("does not mistake another VMID's task for its own, even if both responses are lost", async () => {
     const lost = errAsync(failure('outcome-unknown', 'lost'))
     for (const [path, kind] of [
       ['/images/1011/vm-1011-disk-0.qcow2', 'outcome-unknown'],

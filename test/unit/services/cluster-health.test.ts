@@ -18,15 +18,15 @@ const three: ClusterOverview = {
   nodes: [node('a', '8.4.1'), node('b', '8.4.1'), node('c', '8.4.1')],
 }
 
-describe('remarks on a cluster', () => {
-  it('are none when all is well', () => {
+describe('cluster health notes', () => {
+  it('a healthy cluster has no notes', () => {
     expect(remarksOn(three, undefined, undefined, {a: 0, b: 1, c: 0})).to.deep.equal([])
     expect(
       remarksOn({standalone: true, quorate: true, nodes: [node('a', '9.2.1')]}, undefined, undefined, {}),
     ).to.deep.equal([])
   })
 
-  it('tell what one more loss would mean', () => {
+  it('the notes explain the effect of losing one more node', () => {
     const two = {
       ...three,
       votes: {total: 3, online: 2, needed: 2},
@@ -36,7 +36,7 @@ describe('remarks on a cluster', () => {
     expect(remarksOn({...two, quorate: false}, undefined, undefined, {})[0]).to.match(/^no quorum/)
   })
 
-  it('count on a quorum device', () => {
+  it('the notes count a quorum device', () => {
     const device = {host: '192.0.2.9:5403', state: 'Connected', connected: true, votes: 1}
     const pair = {
       ...three,
@@ -64,7 +64,7 @@ describe('remarks on a cluster', () => {
     ])
   })
 
-  it('compare versions and clocks', () => {
+  it('the notes compare versions and clocks', () => {
     const mixed = {...three, nodes: [node('a', '8.4.1'), node('b', '9.2.11'), node('c', '8.4.1')]}
     expect(remarksOn(mixed, undefined, undefined, {a: 0, b: 5, c: -1})).to.deep.equal([
       'the nodes run different versions: a 8.4.1, b 9.2.11, c 8.4.1',
@@ -72,7 +72,7 @@ describe('remarks on a cluster', () => {
     ])
   })
 
-  it('name what HA and Ceph are unhappy with', () => {
+  it('the notes name HA and Ceph problems', () => {
     const ha = {
       quorate: true,
       master: 'a',

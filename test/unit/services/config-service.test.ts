@@ -46,7 +46,7 @@ const field = (key: string, more: Partial<PendingField>): PendingField => ({key,
 describe('changing a configuration', () => {
   const more = {set: {memory: '1024'}}
 
-  it('sends what differs, with the digest of what was read', async () => {
+  it('sends the changed keys with the digest of the read configuration', async () => {
     const {configurations, service} = setUp({configs: [{memory: 512, cores: 2, onboot: 1}]})
     const request = {set: {memory: '1024', cores: '2'}, delete: ['onboot', 'tags']}
     await (await service.plan(db, request))._unsafeUnwrap().apply({deadline: 9})
@@ -62,7 +62,7 @@ describe('changing a configuration', () => {
     expect(configurations.change.firstCall.args[3]).to.deep.equal({inTask: true})
   })
 
-  it('says what waits for a restart, and what the server made nothing of', async () => {
+  it('reports pending changes, and changes that the server ignored', async () => {
     const pending = [field('memory', {value: '512', pending: '1024'}), field('cores', {value: 2})]
     expect(
       await change({pending, configs: [{memory: 512, cores: 2}]}, {set: {memory: '1024', cores: '3'}}),
@@ -91,14 +91,14 @@ describe('changing a configuration', () => {
     expect(await said({pending: plugged})).to.deep.equal([undefined, undefined])
   })
 
-  it('finds out what became of a change whose answer was lost', async () => {
+  it('checks the outcome of a change whose response was lost', async () => {
     const then = (memory: number): Course => ({configs: [{memory: 512}, {memory}], sent: lost})
     expect(await change(then(1024), more)).to.include({changed: true})
     expect(await change(then(512), more)).to.equal('outcome-unknown')
     expect(await change(then(1024), {set: {}, secrets: {cipassword: 'x'}} as never)).to.equal('outcome-unknown')
   })
 
-  it('is refused when somebody else was faster, and names what they changed', async () => {
+  it('a concurrent change is refused, and its changed keys are named', async () => {
     const {service} = setUp({configs: [{memory: 512}, {memory: 512, cores: 4}], sent: changed})
     const failed = (await (await service.plan(db, more))._unsafeUnwrap().apply({deadline: 9}))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('digest-changed')

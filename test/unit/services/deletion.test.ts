@@ -80,13 +80,13 @@ describe('deleting a guest', () => {
     })
   }
 
-  it('is not waited for on request', async () => {
+  it('a deletion does not wait with --no-wait', async () => {
     const plan = (await setUp().service.plan(db, OPTIONS, {backups: [], replications: []}))._unsafeUnwrap()
     const started = (await plan.apply({deadline: 9, detach: true}))._unsafeUnwrap()
     expect(started).to.include({changed: true, status: 'stopped', upid: UPID})
   })
 
-  it('is planned with all that goes with it', async () => {
+  it('a deletion plan lists everything that is deleted with the guest', async () => {
     const job = (id: string, vmid: number) => ({id, vmids: [vmid]})
     const jobs = {backups: [job('b1', 101), job('b2', 102)], replications: [job('r1', 101)]}
     const options = {...OPTIONS, purge: true, unreferencedDisks: true}
@@ -95,7 +95,7 @@ describe('deleting a guest', () => {
     expect(preview).to.deep.include({backupJobs: ['b1'], replicationJobs: ['r1']})
   })
 
-  it('is refused for a template that has linked clones', async () => {
+  it('deleting a template with linked clones is refused', async () => {
     const template = {...db, template: true}
     const jobs = {backups: undefined, replications: undefined}
     const refused = await setUp({guest: template}).service.plan(template, OPTIONS, jobs)
@@ -128,7 +128,7 @@ describe('deleting a file', () => {
     })
   }
 
-  it('is refused while a VM has it in a drive, now or after its next start', async () => {
+  it('deleting a file is refused while a VM has it in a drive, now or pending', async () => {
     const drive = {ide2: `${file.volume},media=cdrom`}
     for (const [settings, end] of [
       [{now: drive, next: {}}, 'in-use'],

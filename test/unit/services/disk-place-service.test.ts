@@ -62,7 +62,7 @@ describe('placing a disk', () => {
         ({details, kind}) => `${kind} ${String(details?.['reason'] ?? '')}`.trim(),
       )
 
-  it('keeps to the room there is, and to more only on thin storages', async () => {
+  it('a new disk must fit in the free space, except on thin storages', async () => {
     expect(await outcomeOf('files:100GiB')).to.equal('qm set 100 --scsi0 files:100,format=qcow2')
     expect(await outcomeOf('files:101GiB')).to.equal('no-capacity storage-full')
     expect(await outcomeOf('files:101GiB,format=raw', true)).to.equal('qm set 100 --scsi0 files:101,format=raw')
@@ -77,7 +77,7 @@ describe('placing a disk', () => {
     )
   })
 
-  it('warns of a thread that the controller cannot give', async () => {
+  it('warns of an I/O thread that the controller does not support', async () => {
     const warningsWith = async (now: Record<string, string>) =>
       (
         await setUp('9.2.1', now).service.place('qemu', 'web', {

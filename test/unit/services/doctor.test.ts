@@ -13,7 +13,7 @@ import {Facts} from '../../../src/services/doctor/facts.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
-describe('what the doctor asks', () => {
+describe("doctor's requests", () => {
   const facts = new Facts(new StubPve(), {login: 'root@pam', timeoutMs: 100})
 
   it('does not wait for a node that hangs', async () => {
@@ -44,7 +44,7 @@ describe('what the doctor asks', () => {
     expect(requests).to.be.lessThan(30)
   })
 
-  it('is asked once', async () => {
+  it('doctor sends each request once', async () => {
     expect(await facts.resources()).to.equal(await facts.resources())
   })
 })

@@ -67,7 +67,7 @@ describe('a download', () => {
     })
   }
 
-  it('asks the web server for nothing on request', async () => {
+  it('the check of the web server can be skipped', async () => {
     const {downloads, end} = await plan({request: {preview: false}})
     expect(end).to.equal('downloads x:iso/a.iso')
     sinon.assert.notCalled(downloads.facts)

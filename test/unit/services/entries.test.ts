@@ -16,7 +16,7 @@ const UPID = 'UPID:pve1:0000AB12:00CD34EF:6B017633:srvreload:networking:root@pam
 const guest: Guest = {vmid: 100, name: 'db', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}
 const unreachable = failure('unreachable', 'no answer')
 
-describe('pending changes of a network', () => {
+describe('pending network changes', () => {
   const applying = (answersAfterMs: number) => {
     const clock = new FakeClock(0)
     const pve = new StubPve(clock)
@@ -28,7 +28,7 @@ describe('pending changes of a network', () => {
     return {clock, service: pve.service(PendingService)}
   }
 
-  it('are applied when the node answers again', async () => {
+  it('network changes count as applied when the node responds again', async () => {
     const {clock, service} = applying(20_000)
     const plan = (await service.planApply('network', 'pve1'))._unsafeUnwrap()
     const done = (await plan.apply({deadline: Infinity}))._unsafeUnwrap()
@@ -36,14 +36,14 @@ describe('pending changes of a network', () => {
     expect(clock.now()).to.be.within(20_000, 21_000)
   })
 
-  it('need somebody at the machine if it does not answer for a minute', async () => {
+  it('a node that is unreachable for a minute needs physical access', async () => {
     const {clock, service} = applying(Infinity)
     const failed = (await service.apply('network', 'pve1', {deadline: Infinity}))._unsafeUnwrapErr()
     expect([failed.kind, failed.upid, failed.details]).to.deep.equal(['outcome-unknown', UPID, {node: 'pve1'}])
     expect(clock.now()).to.be.within(60_000, 62_000)
   })
 
-  it('are nothing to apply if there are none', async () => {
+  it('nothing is applied without pending changes', async () => {
     const pve = new StubPve()
     pve.stub(PendingRepository).list.callsFake(() => okAsync([]))
     const plan = (await pve.service(PendingService).planRevert('pve1'))._unsafeUnwrap()
@@ -76,28 +76,28 @@ describe('a guest under HA', () => {
     return {result: await plan.apply({deadline}), clock}
   }
 
-  it('is waited for until the manager has started it', async () => {
+  it('waits until the HA manager has started the guest', async () => {
     const {clock, result} = await add([undefined, 'queued', 'started'])
     expect([result._unsafeUnwrap().changed, clock.now()]).to.deep.equal([true, 2000])
   })
 
-  it('fails when the manager gives up', async () =>
+  it('fails when the HA manager gives up', async () =>
     expect((await add(['queued', 'error'])).result._unsafeUnwrapErr().kind).to.equal('task-failed'))
 
-  it('is not waited for longer than allowed, or two minutes', async () => {
+  it('waits for an HA guest until the timeout, or two minutes', async () => {
     expect((await add(['queued'], 5000)).clock.now()).to.equal(5000)
     const {clock, result} = await add(['queued'])
     expect([result._unsafeUnwrapErr().kind, clock.now()]).to.deep.equal(['timeout', 120_000])
   })
 
-  it('is not waited for with --no-wait', async () => {
+  it('--no-wait does not wait for an HA guest', async () => {
     const {clock, service} = managed(['queued'])
     const plan = (await service.planAdd(guest, {state: 'stopped'}))._unsafeUnwrap()
     expect((await plan.apply({deadline: Infinity, detach: true}))._unsafeUnwrap().status).to.equal('stopped')
     expect(clock.now()).to.equal(0)
   })
 
-  it('keeps what it has if nothing is to change', async () => {
+  it('an HA guest is unchanged if no setting differs', async () => {
     const {ha, service} = managed([])
     ha.members.callsFake(() => okAsync([{vmid: 100, sid: 'vm:100', state: 'started', failback: true}]))
     const plan = (await service.planAdd(guest, {}))._unsafeUnwrap()

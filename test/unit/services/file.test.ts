@@ -13,7 +13,7 @@ import {StubPve} from '../../helpers/stub-pve.js'
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const NO_HURRY = {deadline: 1e9}
 
-describe('whether a file has arrived', () => {
+describe('verifying an uploaded file', () => {
   const arrival: FileTransfer = {
     content: 'iso',
     name: 'x.iso',
@@ -56,14 +56,14 @@ describe('whether a file has arrived', () => {
     })
   }
 
-  it('is not looked for when nobody waits', async () => {
+  it('an upload is not verified with --no-wait', async () => {
     const pve = new StubPve()
     const done = await pve.service(FileTransfers).finish(arrival, UPID, {...NO_HURRY, detach: true})
     expect(done._unsafeUnwrap()).to.include({changed: true, upid: UPID, volume: 'nas:iso/x.iso'})
     expect(pve.stub(NodeStorageRepository).volumes.callCount).to.equal(0)
   })
 
-  it('needs room, where it is known', async () => {
+  it('an upload needs free space, if that is known', async () => {
     for (const [freeBytes, fits] of [
       [10, true],
       [9, false],
@@ -82,7 +82,7 @@ describe('whether a file has arrived', () => {
   })
 })
 
-describe('where a file goes', () => {
+describe('the target of a file', () => {
   const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage =>
     ({
       storage: name,
@@ -128,13 +128,13 @@ describe('where a file goes', () => {
     })
   }
 
-  it('is seen from nodes that are up first', () => {
+  it('a file is listed through online nodes first', () => {
     expect(nodesOf(nas[0]!, resources(nas, ['a']))).to.deep.equal(['b', 'a'])
     expect(nodesOf(nas[0]!, resources(nas))).to.deep.equal(['a', 'b'])
     expect(nodesOf(local[1]!, resources(local))).to.deep.equal(['b'])
   })
 
-  it('is unseen only where no other node sees it', () => {
+  it('a file is unreachable only if no other node can list it', () => {
     expect(unlistableStorages('iso', resources([...nas, ...local], ['a']), {})).to.deep.equal([
       {storage: 'local', node: 'a', why: 'node-offline'},
     ])

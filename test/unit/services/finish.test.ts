@@ -54,7 +54,7 @@ async function finish({config, fails = {}, finish: more = ALL, status = 'running
   return `${sent.join(' ')}: ${end.join(' ')}`
 }
 
-describe('what comes after the creation of a guest', () => {
+describe('steps after the creation of a guest', () => {
   const remove = {...ALL, removeOnFailure: true}
   for (const [title, course, end] of [
     ['is done in order', {}, 'change resize start: running configure resize start'],

@@ -25,11 +25,11 @@ describe('a guest that is no longer on its node', () => {
     return {nodes, result}
   }
 
-  it('is followed, whatever the list of the cluster calls it', async () => {
+  it('a moved guest is followed, whatever name the cluster list shows', async () => {
     expect((await done('old', 'web')).nodes).to.deep.equal(['a', 'b'])
   })
 
-  it('is not taken for another one that has its VMID now', async () => {
+  it('a moved guest is not confused with one that has reused its VMID', async () => {
     const {nodes, result} = await done('web', 'new')
     expect(nodes).to.deep.equal(['a'])
     expect(result._unsafeUnwrapErr()).to.include({kind: 'not-found', message: 'web (VM 101) no longer exists'})

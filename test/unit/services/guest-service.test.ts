@@ -20,13 +20,13 @@ const guests = [
 ]
 
 describe('finding guests of both kinds', () => {
-  it('takes a VM or a container by name or VMID', () => {
+  it('finds a VM or a container by name or VMID', () => {
     expect(resolveGuest(guests, undefined, 'web')._unsafeUnwrap().vmid).to.equal(100)
     expect(resolveGuest(guests, undefined, 'dns')._unsafeUnwrap().vmid).to.equal(200)
     expect(resolveGuest(guests, undefined, '201')._unsafeUnwrap().vmid).to.equal(201)
   })
 
-  it('takes neither of a VM and a container of the same name, unless the kind is said', () => {
+  it('a name shared by a VM and a container is ambiguous without a type', () => {
     const failed = resolveGuest(guests, undefined, 'twin')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('ambiguous-name')
     expect(failed.message).to.equal('2 guests are called "twin"')
@@ -34,14 +34,14 @@ describe('finding guests of both kinds', () => {
     expect(resolveGuest(guests, 'lxc', 'twin')._unsafeUnwrap().vmid).to.equal(201)
   })
 
-  it('says which noun goes with a guest of the other kind', () => {
+  it('names the right command for a guest of the other type', () => {
     const container = resolveGuest(guests, 'qemu', '200')._unsafeUnwrapErr()
     expect(container.message).to.equal('"200" is a container, not a VM')
     expect(container.hint).to.equal('See: homelab proxmox lxc show 200')
     expect(resolveGuest(guests, 'lxc', 'web')._unsafeUnwrapErr().hint).to.equal('See: homelab proxmox vm show web')
   })
 
-  it('says that the guests of a node that is off are found by their VMIDs only', () => {
+  it('explains that guests on an offline node can be found only by VMID', () => {
     const nameless = (vmid: number, type: Guest['type'], node: string): Guest => {
       const {name: _name, ...rest} = guest(vmid, '', type, node)
       return {...rest, status: 'unknown'}

@@ -41,8 +41,8 @@ const JOB: BackupJob = {
   },
 }
 
-describe('what a job comes to when it runs now', () => {
-  it('is its guests in their order, and its options without those that plan', () => {
+describe('running a job now', () => {
+  it("a job run has the job's guests in order, and its options without the schedule", () => {
     const plan = jobRunPlan(JOB, [guest(102, 'pve2'), guest(101, 'pve1'), guest(100, 'pve1')])._unsafeUnwrap()
     expect(plan.guests.map(({vmid}) => vmid)).to.deep.equal([100, 102])
     expect(plan.missing).to.deep.equal([999])
@@ -59,7 +59,7 @@ describe('what a job comes to when it runs now', () => {
     })
   })
 
-  it('is nothing without guests', () => {
+  it('a job without guests has nothing to run', () => {
     expect(jobRunPlan(JOB, [guest(101, 'pve1')])._unsafeUnwrapErr()).to.include({kind: 'not-found'})
     expect(jobRunPlan({...JOB, node: 'pve9'}, [guest(100, 'pve1')])._unsafeUnwrapErr()).to.include({kind: 'not-found'})
   })

@@ -11,7 +11,7 @@ import {DrainWatch} from '../../../src/services/migration/watch.js'
 
 const GIB = 2 ** 30
 
-describe('moves that a journal tells of', () => {
+describe('journalled moves', () => {
   const step = (vmid: number): JournalledMove => ({
     vmid,
     type: 'qemu',
@@ -81,7 +81,7 @@ describe('moves that a journal tells of', () => {
     return done.isOk() ? 'moved' : done.error.kind
   }
 
-  it('count a guest on its way once, wherever it is listed', async () => {
+  it('a migrating guest is counted once, wherever it is listed', async () => {
     for (const listed of [
       {node: 'n1', status: 'running'},
       {node: 'n2', status: 'running'},

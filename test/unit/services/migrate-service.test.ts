@@ -62,7 +62,7 @@ describe('moving a guest', () => {
     })
   }
 
-  it('is not over when its task ended well and it is where it was', async () => {
+  it('a migration is not complete if its task succeeded but the guest has not moved', async () => {
     const moved = await setUp('qmigrate', [here]).service.move(vm, REQUEST, {deadline: 1_000_000})
     expect(moved._unsafeUnwrapErr().kind).to.equal('task-failed')
   })

@@ -20,7 +20,7 @@ import {StubPve} from '../../helpers/stub-pve.js'
 const full = failure('config-invalid', 'no space left on device')
 const NO_HURRY = {deadline: Number.MAX_SAFE_INTEGER}
 
-describe('a drain and others', () => {
+describe('a drain with concurrent changes', () => {
   const guest = (vmid: number, more: Partial<LabGuest> = {}): LabGuest => ({
     vmid,
     type: 'qemu',
@@ -65,25 +65,25 @@ describe('a drain and others', () => {
   }
   const lab = (...guests: LabGuest[]) => new DrainLab(NODES, guests, () => 0.5)
 
-  it('is not over while a guest runs there that came meanwhile', async () => {
+  it('a drain is not complete while a newly arrived guest runs on the node', async () => {
     const world = lab(guest(100), guest(101))
     expect(await drain(world, () => world.guests.set(102, guest(102)))).to.equal('refused')
     expect(await drain(world)).to.include({empty: true, moved: 3})
   })
 
-  it('begins nothing more once the cluster has lost its quorum', async () => {
+  it('a drain starts no further move after the quorum is lost', async () => {
     const world = lab(guest(100), guest(101))
     expect(await drain(world, () => (world.quorate = false))).to.equal('no-quorum')
     expect(world.state()).to.deep.equal({100: 'n2 running', 101: 'n1 running'})
   })
 
-  it('leaves alone what somebody else moved before its turn', async () => {
+  it('a drain skips a guest that someone else has already moved', async () => {
     const world = new DrainLab(new Map([...NODES, ['n3', GIB]]), [guest(100), guest(101)], () => 0.5)
     expect(await drain(world, () => (world.guests.get(101)!.node = 'n3'))).to.equal('refused')
     expect(world.state()).to.include({101: 'n3 running'})
   })
 
-  it('leaves, shuts down or refuses what cannot move', async () => {
+  it('a drain leaves, shuts down or refuses guests that cannot move', async () => {
     const world = () => lab(guest(100), guest(101, {pinned: true}), guest(102, {pinned: true, status: 'stopped'}))
     expect(await drain(world())).to.equal('refused')
     expect(await drain(world(), undefined, 'leave')).to.deep.equal({empty: false, left: 1, moved: 1, shutDown: 0})
@@ -94,7 +94,7 @@ describe('a drain and others', () => {
     expect([shut.journal, shut.wrongs]).to.deep.equal([undefined, []])
   })
 
-  it('does not start on return what somebody stopped meanwhile', async () => {
+  it('a return does not start a guest that someone has stopped meanwhile', async () => {
     const world = lab(guest(100), guest(101, {type: 'lxc'}))
     await drain(world)
     for (const one of world.guests.values()) one.status = 'stopped'
@@ -102,7 +102,7 @@ describe('a drain and others', () => {
     expect(world.state()).to.deep.equal({100: 'n1 stopped', 101: 'n1 stopped'})
   })
 
-  it('starts on return only what is still down', async () => {
+  it('a return starts only guests that are still stopped', async () => {
     const world = lab(guest(100, {pinned: true}))
     await drain(world, undefined, 'shutdown')
     world.guests.get(100)!.status = 'running'
@@ -139,7 +139,7 @@ function storeOf() {
 }
 
 describe('the journal of a drain', () => {
-  it('is changed and removed only by the run that took it last', () => {
+  it('only the run that last took a journal may change or remove it', () => {
     const store = storeOf()
     const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
     expect(keeper.change((old) => ({...old, phase: 'drained'})).isOk()).to.equal(true)
@@ -154,7 +154,7 @@ describe('the journal of a drain', () => {
     expect([keeper.remove().isOk(), store.removed]).to.deep.equal([true, true])
   })
 
-  it('is as before when it cannot be written', () => {
+  it('a journal is unchanged if it cannot be written', () => {
     const store = storeOf()
     const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
     store.writes = 0
@@ -369,14 +369,14 @@ describe('a move with a journal', () => {
     })
   }
 
-  it('is not sent when the journal cannot be written', async () => {
+  it('a move is not started if the journal cannot be written', async () => {
     const {moves, sent} = setUp([vm], there, 0)
     expect((await moves.move(step))._unsafeUnwrapErr()).to.equal(full)
     expect((await moves.power('shutdown', vm, 'n1', 'begun'))._unsafeUnwrapErr()).to.equal(full)
     expect(sent).to.deep.equal([])
   })
 
-  it('and a shutdown are noted first, and only done where the guest is', async () => {
+  it("moves and shutdowns are journalled first, and run only on the guest's current node", async () => {
     const {moves, sent, store} = setUp([vm], there)
     expect((await moves.power('shutdown', vm, 'n2', 'begun'))._unsafeUnwrapErr().kind).to.equal('refused')
     expect((await moves.power('shutdown', {...vm, vmid: 9}, 'n1', 'begun')).isOk()).to.equal(true)

@@ -53,27 +53,27 @@ describe('the name of a new guest', () => {
     }
   }
 
-  it('stays if nobody else has it', async () => {
+  it('a new guest keeps a name that no other guest has', async () => {
     expect(await settle([[guest(104, 'db')]])).to.deep.equal({did: [], end: 'ok'})
   })
 
-  it('is left to a guest with a lower VMID', async () => {
+  it('a new guest yields its name to a guest with a lower VMID', async () => {
     expect(await settle([[guest(104)]])).to.deep.equal({did: ['105 is web-105', 'delete 105'], end: 'already-exists'})
   })
 
-  it('stays if another client gives it up, which has the higher VMID', async () => {
+  it('a new guest keeps its name if the client with the higher VMID yields', async () => {
     expect(await settle([[guest(106)], [guest(106)], [guest(106, 'web-106')]])).to.deep.equal({did: [], end: 'ok'})
   })
 
-  it('is left to a guest whose client looks no more', async () => {
+  it('a new guest yields its name to a guest whose client has stopped checking', async () => {
     expect((await settle([[guest(106)]])).end).to.equal('already-exists')
   })
 
-  it('is given up without removing a guest that was restored', async () => {
+  it('yielding a name does not remove a restored guest', async () => {
     expect(await settle([[guest(104)]], true)).to.deep.equal({did: ['105 is web-105'], end: 'already-exists'})
   })
 
-  it('stays if the other guest is only listed with its former name', async () => {
+  it('a new guest keeps its name if the other guest only had it before', async () => {
     expect(await settle([[guest(104)]], false, 'db')).to.deep.equal({did: [], end: 'ok'})
   })
 })

@@ -58,8 +58,8 @@ function setUp() {
   }
 }
 
-describe('making guests from nothing', () => {
-  it('asks for a VMID and creates', async () => {
+describe('creating guests without a source', () => {
+  it('requests a VMID, and creates the guest', async () => {
     const {answers, create, creations, vmids} = setUp()
     answers(okAsync(upidOf(1)))
     const made = (await create())._unsafeUnwrap()
@@ -79,7 +79,7 @@ describe('making guests from nothing', () => {
     ])
   })
 
-  it('picks another VMID when somebody was quicker, at once or in the task', async () => {
+  it('picks another VMID after a collision in the request or in the task', async () => {
     const {answers, create, tasks, vmids} = setUp()
     answers(errAsync(taken), okAsync(upidOf(1)), okAsync(upidOf(2)))
     tasks.status.onFirstCall().returns(
@@ -103,14 +103,14 @@ describe('making guests from nothing', () => {
     expect(vmids()).to.deep.equal([150])
   })
 
-  it('gives those that are made side by side a VMID each', async () => {
+  it('concurrent creations each get their own VMID', async () => {
     const {creations, create, vmids} = setUp()
     creations.create.callsFake(() => okAsync(upidOf(1)))
     await Promise.all([create(), create(), create()])
     expect(vmids().sort()).to.deep.equal([101, 102, 103])
   })
 
-  it('gives up when others are quicker for too long, or the time is over', async () => {
+  it('gives up after too many VMID collisions, or at the deadline', async () => {
     const patient = setUp()
     patient.creations.create.callsFake(() => errAsync(taken))
     expect((await patient.create())._unsafeUnwrapErr().kind).to.equal('vmid-conflict')
@@ -149,7 +149,7 @@ describe('making guests from nothing', () => {
     expect(vmids()).to.deep.equal([101, 101])
   })
 
-  it('looks once more when the second request hears that the VMID is taken', async () => {
+  it('checks again if the second request reports that the VMID is taken', async () => {
     const {answers, create, tasks} = setUp()
     answers(errAsync(lost), errAsync(taken))
     for (const call of [0, 1, 2]) tasks.list.onCall(call).returns(okAsync([]))
@@ -168,7 +168,7 @@ describe('making guests from nothing', () => {
     expect((await create())._unsafeUnwrap().task.upid).to.equal(upidOf(9))
   })
 
-  it('says that nobody knows when the answer is lost twice, and no task is to be seen', async () => {
+  it('reports an unknown outcome if the response is lost twice and no task is found', async () => {
     const {answers, create} = setUp()
     answers(errAsync(lost), errAsync(lost))
     const failed = (await create(request({vmid: 150})))._unsafeUnwrapErr()
@@ -176,7 +176,7 @@ describe('making guests from nothing', () => {
     expect(failed.hint).to.contain('task list --node a')
   })
 
-  it('says of a task that failed which guest it was about', async () => {
+  it('a failed creation task names its guest', async () => {
     const {answers, create, tasks} = setUp()
     answers(okAsync(upidOf(1)))
     tasks.status.callsFake(() =>
@@ -199,7 +199,7 @@ describe('making guests from nothing', () => {
     expect(fixed.vmids()).to.deep.equal([150, 150])
   })
 
-  it('ends with the task under way where nobody waits', async () => {
+  it('returns the running task with --no-wait', async () => {
     const {answers, service, tasks} = setUp()
     answers(okAsync(upidOf(1)))
     const begun = await service.create(request(), 'a', {deadline: 1000, detach: true})

@@ -24,8 +24,8 @@ function setUp({isCluster = true, now = 0} = {}) {
   return {info: pve.stub(NodeInfoRepository), nodes: pve.stub(NodeRepository), service: pve.service(NodeInfoService)}
 }
 
-describe('what nodes say of themselves', () => {
-  it('has services that are enabled and do not run; corosync only in a cluster', async () => {
+describe('node information', () => {
+  it('lists enabled services that are not running, and corosync only in a cluster', async () => {
     const service = (name: string, state: string, unitState: string) => ({service: name, name, state, unitState})
     for (const [isCluster, down] of [
       [true, ['corosync', 'pvedaemon']],
@@ -42,7 +42,7 @@ describe('what nodes say of themselves', () => {
     }
   })
 
-  it('has a log: its end, or what a filter leaves from its beginning', async () => {
+  it('returns the end of the log, or the start of a filtered range', async () => {
     const {info, service} = setUp()
     info.syslog.returns(okAsync([]))
     info.lastLog.returns(okAsync([]))
@@ -54,7 +54,7 @@ describe('what nodes say of themselves', () => {
     sinon.assert.calledOnce(info.lastLog)
   })
 
-  it('has certificates that end some day', async () => {
+  it('lists certificates with their expiry', async () => {
     const {info, service} = setUp({now: 10.5 * DAY_MS})
     const ending = (days: number) => ({notAfter: new Date(days * DAY_MS).toISOString()})
     info.certificates.returns(okAsync([ending(12), ending(10), {}] as never))
@@ -62,7 +62,7 @@ describe('what nodes say of themselves', () => {
     expect(left).to.deep.equal([1, -1, undefined])
   })
 
-  it('is asked of those that are named, or all that are online', async () => {
+  it('queries the named nodes, or all online nodes', async () => {
     const {service} = setUp()
     expect((await service.select([]))._unsafeUnwrap()).to.deep.equal(['b2', 'b10'])
     expect((await service.select(['b10', 'b2', 'b10']))._unsafeUnwrap()).to.deep.equal(['b10', 'b2'])
@@ -71,7 +71,7 @@ describe('what nodes say of themselves', () => {
     expect((await service.updates('off', true, {deadline: 0}))._unsafeUnwrapErr().kind).to.equal('node-offline')
   })
 
-  it('has updates by name, after a look for new ones where that is asked for', async () => {
+  it('lists updates by name, after a refresh on request', async () => {
     const {info, service} = setUp()
     info.refreshUpdates.returns(okAsync('UPID:b2:00000001:00000001:6B017633:aptupdate::root@pam:'))
     info.updates.returns(okAsync([{package: 'b10'}, {package: 'b2'}] as never))

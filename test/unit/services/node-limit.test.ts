@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {NodeLimit} from '../../../src/services/operation/node-limit.js'
 
 describe('NodeLimit', () => {
-  it('never lets more than the bound work at one node, and everybody in the end', async () => {
+  it('never exceeds the limit per node, and runs all work eventually', async () => {
     const limit = new NodeLimit(2)
     const busy = {a: 0, b: 0}
     const most = {a: 0, b: 0}
@@ -24,7 +24,7 @@ describe('NodeLimit', () => {
     expect(done).to.have.length(8)
   })
 
-  it('gives its place back when the work throws', async () => {
+  it('releases its slot when the work throws', async () => {
     const limit = new NodeLimit(1)
     const failed = await limit.run('a', () => Promise.reject(new Error('no'))).catch((error: Error) => error.message)
     expect(failed).to.equal('no')

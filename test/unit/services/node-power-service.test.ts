@@ -100,8 +100,8 @@ function lab(uptimeBefore: number, {device, guests = [], journal, live = {}}: Ap
   return {service, sent, waitOptions: {deadline: began + 300_000, pollIntervalMs: 1000}}
 }
 
-describe('nodes that are switched', () => {
-  it('are back once they have booted anew and report figures, not while old figures are still shown', async () => {
+describe('node power', () => {
+  it('a node is back once it has rebooted and reports fresh statistics', async () => {
     for (const uptime of [1, 5, 100_000]) {
       const {waitOptions, sent, service} = lab(uptime)
       const done = (await service.plan('reboot', 'n3', true).andThen((plan) => plan.apply(waitOptions)))._unsafeUnwrap()
@@ -111,14 +111,14 @@ describe('nodes that are switched', () => {
     }
   })
 
-  it('are off once the cluster misses them', async () => {
+  it('a node is off once the cluster reports it as offline', async () => {
     const {waitOptions, service} = lab(50)
     expect(
       (await service.plan('shutdown', 'n3', true).andThen((plan) => plan.apply(waitOptions)))._unsafeUnwrap(),
     ).to.include({state: 'off', seconds: 8})
   })
 
-  it('may go when only those run there that a drain left on purpose, or has just shut down', async () => {
+  it('a node may shut down if only guests remain that a drain has left or just stopped', async () => {
     const journal: DrainJournal = {
       version: 1,
       node: 'n1',
@@ -145,7 +145,7 @@ describe('nodes that are switched', () => {
     expect(await check({guests, journal: {...journal, phase: 'returning'}})).to.deep.equal(['refused', [101, 102]])
   })
 
-  it('stop the waiting at its deadline', async () => {
+  it('waiting for a node ends at the deadline', async () => {
     const {waitOptions, service} = lab(50)
     const failed = await service
       .plan('reboot', 'n3', true)
@@ -153,7 +153,7 @@ describe('nodes that are switched', () => {
     expect(failed._unsafeUnwrapErr().kind).to.equal('timeout')
   })
 
-  it('are kept on by votes, not by numbers of nodes', async () => {
+  it('the quorum check counts votes, not nodes', async () => {
     const {service} = lab(50)
     const refused = (await service.check('shutdown', 'n3', false))._unsafeUnwrapErr()
     expect([refused.kind, refused.details]).to.deep.equal(['no-quorum', {node: 'n3', votesLeft: 2, votes: 5}])
@@ -161,7 +161,7 @@ describe('nodes that are switched', () => {
     expect((await service.check('shutdown', 'n3', true)).isOk()).to.equal(true)
   })
 
-  it('may go while a quorum device makes up for their votes', async () => {
+  it('a node may shut down if a quorum device replaces its votes', async () => {
     const device = {state: 'Connected', connected: true, votes: 2}
     expect((await lab(50, {device}).service.check('shutdown', 'n3', false)).isOk()).to.equal(true)
     const cut = lab(50, {device: {...device, state: 'Connect failed', connected: false}})
@@ -169,14 +169,14 @@ describe('nodes that are switched', () => {
     expect(refused.details).to.deep.equal({node: 'n3', votesLeft: 2, votes: 7})
   })
 
-  it('have booted anew when their uptime is shorter than the wait', () => {
+  it('a node has rebooted if its uptime is shorter than the wait', () => {
     expect(isNewBoot(10, 60_000, true, 5)).to.equal(true)
     expect(isNewBoot(10, 60_000, false, 5)).to.equal(false)
     expect(isNewBoot(70, 60_000, true, 5)).to.equal(false)
     expect(isNewBoot(10, 60_000, false, 500)).to.equal(true)
   })
 
-  it('have booted anew when their uptime is lower than before, whatever the clock of this machine says', () => {
+  it('a node has rebooted if its uptime has decreased, whatever the local clock shows', () => {
     expect(isNewBoot(90, 60_000, true, 500)).to.equal(true)
     expect(isNewBoot(560, 60_000, true, 500)).to.equal(false)
   })

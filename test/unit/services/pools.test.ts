@@ -8,7 +8,7 @@ import {PoolService} from '../../../src/services/cluster/pools.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 describe('pools', () => {
-  it('are listed by name with the number of their members', async () => {
+  it('pools are listed by name with their member counts', async () => {
     const pve = new StubPve()
     const pools = pve.stub(PoolRepository)
     pools.list.returns(okAsync([{name: 'lab10'}, {name: 'lab2', comment: 'to play with'}]))
@@ -20,7 +20,7 @@ describe('pools', () => {
     ])
   })
 
-  it('are not listed without their members', async () => {
+  it('listing pools fails if their members cannot be read', async () => {
     const pve = new StubPve()
     const pools = pve.stub(PoolRepository)
     pools.list.returns(okAsync([{name: 'lab'}]))
@@ -28,7 +28,7 @@ describe('pools', () => {
     expect((await pve.service(PoolService).list())._unsafeUnwrapErr().message).to.equal('no answer')
   })
 
-  it('take and lose guests and storages, but only those that make a difference', async () => {
+  it('pools add and remove only the guests and storages that differ', async () => {
     const pve = new StubPve()
     const pools = pve.stub(PoolRepository)
     pools.members.returns(okAsync({vmids: [100], storages: ['nas']}))

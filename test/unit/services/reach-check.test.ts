@@ -42,8 +42,8 @@ function setUp(bridges: Readonly<Record<string, readonly string[]>>, pci?: reado
   return {access, check, mappings, nodes, place, storages}
 }
 
-describe('what nodes have for new guests', () => {
-  it('leads to the best node that has them all', async () => {
+describe('node requirements of new guests', () => {
+  it('chooses the best node that meets all requirements', async () => {
     const {nodes, place} = setUp({a: ['vmbr0'], b: ['vmbr1', 'vmbr0'], c: ['vmbr0', 'vmbr1']})
     const refused = new Map<string, string>()
     expect((await place(['vmbr0', 'vmbr1'], refused))._unsafeUnwrap()).to.equal('b')
@@ -52,13 +52,13 @@ describe('what nodes have for new guests', () => {
     expect(nodes.bridges.args.flat()).to.deep.equal(['a', 'b'])
   })
 
-  it('says of every node what it lacks', async () => {
+  it('lists the missing requirements of every node', async () => {
     const {place} = setUp({a: ['x', 'w'], b: ['x'], c: ['x']})
     const {message} = (await place(['vmbr9']))._unsafeUnwrapErr()
     expect(message).to.equal('no bridge vmbr9, only w, x; no bridge vmbr9, only x; no bridge vmbr9, only x')
   })
 
-  it('leaves it to the server where the bridges may not be seen', async () => {
+  it('skips the bridge check if the login cannot see bridges', async () => {
     const {nodes, place} = setUp({b: []})
     expect((await place(['vmbr9']))._unsafeUnwrap()).to.equal('a')
     expect((await place(['vmbr9'], new Map([['a', 'offline']])))._unsafeUnwrap()).to.equal('b')
@@ -67,7 +67,7 @@ describe('what nodes have for new guests', () => {
     sinon.assert.notCalled(nodes.bridges)
   })
 
-  it('ends where somebody insists on a node that lacks one', async () => {
+  it('fails if the requested node lacks a requirement', async () => {
     const {check} = setUp({a: ['x']})
     const placed = await check.placeWith(
       () => ok('a'),
@@ -89,7 +89,7 @@ describe('what nodes have for new guests', () => {
     expect((await place([], new Map(), [{...gpu, mapping: 'other'}]))._unsafeUnwrap()).to.equal('a')
   })
 
-  it('leads to a node with room for the new volumes, by what the nodes say', async () => {
+  it('chooses a node that reports enough free space for the new volumes', async () => {
     const {check, storages} = setUp({})
     const free: Record<string, number> = {a: 5, b: 9, c: 0}
     storages.list.callsFake((node) =>
@@ -122,7 +122,7 @@ describe('what nodes have for new guests', () => {
     expect(full.hint).to.contain('--overcommit')
   })
 
-  it('misses a snippet only where this login would see it', async () => {
+  it('reports a missing snippet only if the login could have seen it', async () => {
     const {access, check, storages} = setUp({})
     storages.volumes.returns(okAsync([]))
     const lack = () => check.unmetRequirement('a', {bridges: [], devices: [], snippets: ['local:snippets/web.yml']})
@@ -134,7 +134,7 @@ describe('what nodes have for new guests', () => {
     expect(await lack()).to.equal(undefined)
   })
 
-  it('leaves it to the server where the mappings may not be seen', async () => {
+  it('skips the mapping check if the login cannot see mappings', async () => {
     const {place} = setUp({})
     const usb = {key: 'usb0', kind: 'usb', mapping: 'stick', live: false} as const
     expect((await place([], new Map(), [usb]))._unsafeUnwrap()).to.equal('a')

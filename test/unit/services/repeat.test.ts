@@ -18,10 +18,10 @@ function answering(...answers: ResultAsync<string, Failure>[]) {
 
 const lost = failure('outcome-unknown', 'no answer')
 
-describe('what is done again', () => {
+describe('retries', () => {
   const locked = failure('locked', 'got timeout', {upid: 'UPID:', details: {reason: 'lock-timeout'}})
 
-  it('is a request whose answer was lost, once; a refusal of the second says nothing of the first', async () => {
+  it('a request with a lost response is retried once, and a refused retry leaves the outcome unknown', async () => {
     const second = answering(errAsync(lost), okAsync('done'))
     expect((await retryIfLost(second.send))._unsafeUnwrap()).to.equal('done')
     const refused = answering(errAsync(lost), errAsync(failure('digest-changed', 'changed')))
@@ -31,7 +31,7 @@ describe('what is done again', () => {
     expect([second.requested(), refused.requested(), clear.requested()]).to.deep.equal([2, 2, 1])
   })
 
-  it('is a task that got no lock, unless something was done before', async () => {
+  it('a task that got no lock is retried, unless it has already changed something', async () => {
     const second = answering(errAsync(locked), okAsync('done'))
     expect((await retryIfLocked(second.send))._unsafeUnwrap()).to.equal('done')
     const half = answering(errAsync({...locked, details: {...locked.details, done: true}}))
@@ -40,7 +40,7 @@ describe('what is done again', () => {
   })
 })
 
-describe('a task whose answer is lost', () => {
+describe('a task whose response is lost', () => {
   const upidOf = (n: number) => `UPID:a:0000000${n}:00000001:00000001:qmsnapshot:101:root@pam:`
   const task = {node: 'a', type: 'qmsnapshot', vmid: 101}
   const summary = (n: number): TaskSummary => ({
@@ -52,7 +52,7 @@ describe('a task whose answer is lost', () => {
     startedAt: '1970-01-01T00:00:00Z',
   })
 
-  it('is found among those of the node, and not started twice', async () => {
+  it("a lost task is found in the node's task list, and not started twice", async () => {
     const pve = new StubPve()
     pve.stub(TaskRepository).list.callsFake(() => okAsync([summary(1), summary(2)]))
     const {requested, send} = answering(errAsync(lost))
@@ -61,7 +61,7 @@ describe('a task whose answer is lost', () => {
     expect(requested()).to.equal(1)
   })
 
-  it('is started again where there is none, unless that does harm', async () => {
+  it('a lost task is started again if none is found and repeating is safe', async () => {
     const again = answering(errAsync(lost), okAsync(upidOf(3)))
     expect(await startTask(new StubPve(), task, again.send)).to.deep.equal(ok(upidOf(3)))
     const once = answering(errAsync(lost))
@@ -70,7 +70,7 @@ describe('a task whose answer is lost', () => {
     expect(once.requested()).to.equal(1)
   })
 
-  it('is looked for again when the second request is refused, because the first came late', async () => {
+  it('a lost task is searched again if the retry is refused, because the first request arrived late', async () => {
     const pve = new StubPve()
     pve
       .stub(TaskRepository)
@@ -84,7 +84,7 @@ describe('a task whose answer is lost', () => {
     expect(failed.hint).to.contain('task list --node a --type qmsnapshot')
   })
 
-  it('is looked for by the clock of the server', async () => {
+  it("a lost task is searched by the server's clock", async () => {
     const clock = new FakeClock()
     const sinceMs = clock.now()
     const serverAheadMs = -3_600_000

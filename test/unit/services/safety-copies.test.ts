@@ -37,7 +37,7 @@ function setUp(adopted?: true) {
 }
 
 describe('safety copies of restores', () => {
-  it('are not left where a storage keeps no notes, as they would be taken for the newest backup', async () => {
+  it('no safety copy is left on a storage without notes, where it would pass for the newest backup', async () => {
     const {changes, make} = setUp()
     changes.setNotes.callsFake(() => errAsync(failure('unexpected', 'volume notes are not supported')))
     const failed = (await make())._unsafeUnwrapErr()
@@ -46,7 +46,7 @@ describe('safety copies of restores', () => {
     expect(changes.delete.firstCall.args[0]).to.include({volume, protected: false})
   })
 
-  it("do not change the notes of somebody's own backup that ran already", async () => {
+  it("a safety copy does not change the notes of a user's concurrent backup", async () => {
     const {changes, make} = setUp(true)
     expect((await make())._unsafeUnwrap()).to.include({volume})
     sinon.assert.notCalled(changes.setNotes)

@@ -55,7 +55,7 @@ describe('opening a console', () => {
     })
   }
 
-  it('of a node, where it is online', async () => {
+  it('a node console opens if the node is online', async () => {
     const pve = new StubPve()
     pve.stub(ConsoleRepository).openNode.callsFake(() => okAsync(waiting))
     const nodes = [
@@ -72,7 +72,7 @@ describe('opening a console', () => {
   })
 })
 
-describe('sitting at a console', () => {
+describe('a console session', () => {
   interface Visit {
     /** Pieces that are typed; undefined is the end of the input. */
     typed?: readonly (string | undefined)[]
@@ -161,7 +161,7 @@ describe('sitting at a console', () => {
     })
   }
 
-  it('does not begin when the ticket is refused, or the way is', async () => {
+  it('a console does not start if the ticket or the connection is refused', async () => {
     for (const [how, kind] of [
       [{joined: 'refused'}, 'authentication'],
       [{joined: 'refused', user: 'root@pam!x'}, 'authentication'],
@@ -197,7 +197,7 @@ describe('files in VMs', () => {
   }
   const NO_HURRY = {deadline: 1e9}
 
-  it('are written at once where they are small, and in pieces beside their place where not', async () => {
+  it('small files are written at once, and large ones in chunks to a temporary file', async () => {
     const {agent, files, scripts} = setUp()
     expect((await files.push(vm, '/a', Buffer.from('x'), NO_HURRY))._unsafeUnwrap()).to.include({
       bytes: 1,
@@ -221,7 +221,7 @@ describe('files in VMs', () => {
     expect(agent.writeFile.callCount).to.equal(1)
   })
 
-  it('leave nothing behind when a piece does not arrive', async () => {
+  it('a lost chunk leaves no file behind', async () => {
     const {files, scripts} = setUp(end(), end(), end(1, 'sh: No space left on device'))
     expect((await files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY))._unsafeUnwrapErr().kind).to.equal('no-capacity')
     expect(scripts).to.have.length(4)
@@ -232,7 +232,7 @@ describe('files in VMs', () => {
     expect(missing.scripts).to.have.length(1)
   })
 
-  it('are refused past 16 MiB, both ways', async () => {
+  it('files above 16 MiB are refused in both directions', async () => {
     const {agent, files, scripts} = setUp()
     expect((await files.push(vm, '/a', Buffer.alloc(16 * MIB + 1), NO_HURRY))._unsafeUnwrapErr().kind).to.equal(
       'refused',
@@ -246,7 +246,7 @@ describe('files in VMs', () => {
     expect((await files.pull(vm, '/a', NO_HURRY))._unsafeUnwrapErr().kind).to.equal('refused')
   })
 
-  it('fail with what the shell says of them', () => {
+  it("a file transfer fails with the shell's error", () => {
     for (const [said, kind] of [
       ['cat: /a: No such file or directory', 'not-found'],
       ["sh: can't create /a/b: nonexistent directory", 'not-found'],

@@ -141,7 +141,7 @@ describe('snapshots', () => {
       return [...did, done.map(({status}) => status).unwrapOr('failed')]
     }
 
-    it('the server starts the guest, or we do if it does not', async () => {
+    it('after a rollback, the client starts the guest if the server does not', async () => {
       expect(await settled(['stopped', 'running'], true)).to.deep.equal(['running'])
       expect(await settled(['stopped'], true)).to.deep.equal(['start after 2s', 'running'])
       expect(await settled(['stopped'], true, [false, false, true])).to.deep.equal(['start after 3s', 'running'])
@@ -162,14 +162,14 @@ describe('snapshots', () => {
       )
     }
 
-    it('a state that cannot be read is asked for again, and not claimed', async () => {
+    it('an unreadable state is polled again, and never assumed', async () => {
       expect(await unread(9)).to.equal('running')
       expect(await unread(999)).to.match(
         /^db .* was rolled back to one, but it is unknown whether it is running: timed out/,
       )
     })
 
-    it('a guest that shall not run is stopped at once', async () => {
+    it('a guest that should stay stopped is stopped at once', async () => {
       expect(await settled(['stopped'], false)).to.deep.equal(['stopped'])
       expect(await settled(['running'], false)).to.deep.equal(['stop after 0s', 'stopped'])
     })

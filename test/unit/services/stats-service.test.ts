@@ -33,7 +33,7 @@ function serviceFor(now: CurrentGuestStatus, points: readonly UsagePoint[]) {
 }
 
 describe('StatsService', () => {
-  it('takes the rates from the last minute that was measured', async () => {
+  it('rates come from the last measured minute', async () => {
     const points = [at(1, {netInBytesPerSecond: 1}), at(2, {netInBytesPerSecond: 7, diskReadBytesPerSecond: 0}), at(3)]
     const {service, spans} = serviceFor(RUNNING, points)
     expect((await service.read(vm))._unsafeUnwrap()).to.deep.equal({
@@ -50,7 +50,7 @@ describe('StatsService', () => {
     expect(spans).to.deep.equal(['hour'])
   })
 
-  it('has no rates rather than old ones', async () => {
+  it('stale rates are omitted', async () => {
     const stale = [at(1, {netInBytesPerSecond: 7}), ...[2, 3, 4, 5, 6, 7].map((minute) => at(minute))]
     const stats = (await serviceFor(RUNNING, stale).service.read(vm))._unsafeUnwrap()
     expect(stats).not.to.have.any.keys('netInBytesPerSecond', 'ratesAt')
@@ -64,7 +64,7 @@ describe('StatsService', () => {
     expect(spans).to.deep.equal([])
   })
 
-  it('asks for the hour once when it is the history too', async () => {
+  it('the hourly data is requested once for rates and history', async () => {
     const points = [at(1), at(2, {cpuUsage: 0.1})]
     const hour = serviceFor(RUNNING, points)
     const stats = (await hour.service.read(vm, 'hour'))._unsafeUnwrap()

@@ -67,7 +67,7 @@ function setUp() {
 }
 
 describe('storages', () => {
-  it('are available where all their nodes say so, with the space of all', async () => {
+  it('a storage is available if all its nodes report it, with their combined space', async () => {
     const rows = (await setUp().service.list())._unsafeUnwrap()
     expect(
       rows.map(({status, storage, totalBytes, usedFraction}) => [storage, status, totalBytes, usedFraction]),
@@ -80,7 +80,7 @@ describe('storages', () => {
     ])
   })
 
-  it('are listed by name and node', async () => {
+  it('storages are listed by name and node', async () => {
     const rows = (await setUp().service.listByNode())._unsafeUnwrap()
     expect(rows.map(({node, status, storage}) => `${storage} ${node} ${status}`)).to.deep.equal([
       ...['away c unknown', 'both a available', 'both b available'],
@@ -89,7 +89,7 @@ describe('storages', () => {
     ])
   })
 
-  it('show their contents once if they are shared, else of each node that is online', async () => {
+  it('contents are listed once for shared storages, and per online node otherwise', async () => {
     const {asked, service} = setUp()
     const nas = (await service.content('nas', {}, BOUNDS))._unsafeUnwrap()
     expect(nas.volumes).to.deep.equal([{volume: 'nas:iso/b.iso', content: 'iso', vmid: 7, storage: 'nas'}])
@@ -116,7 +116,7 @@ describe('storages', () => {
     })
   }
 
-  it('are active, inactive for a reason, disabled or silent on each node', async () => {
+  it('a storage is active, inactive with a reason, disabled or unresponsive on each node', async () => {
     const {listed, service} = setUp()
     const state = {storage: 'both', type: 'dir', content: [], enabled: true, active: true, shared: false, totalBytes: 9}
     const answers = {

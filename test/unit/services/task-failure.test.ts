@@ -9,13 +9,13 @@ const failureOf = (exitStatus: string, ...log: string[]) => {
 }
 
 describe('the failure of a task', () => {
-  it('is its exit status where that says why', () => {
+  it('a task failure uses the exit status if that names the cause', () => {
     const failed = failureOf('VM is locked (backup)', 'qemu-img: error while writing: No space left on device')
     expect(failed).to.include({kind: 'locked', message: 'migration of web failed: VM is locked (backup)'})
     expect(failed.details).to.include({reason: 'guest-locked', durationSeconds: 2})
   })
 
-  it('is the cause in its log where the exit status says nothing', () => {
+  it('a task failure uses the cause from the log if the exit status is generic', () => {
     const failed = failureOf('migration aborted', "can't migrate local disk 'local:iso/x.iso': local cdrom image")
     expect(failed.message).to.equal(
       'migration of web failed: the VM uses an ISO image on a local storage (migration aborted)',
@@ -24,7 +24,7 @@ describe('the failure of a task', () => {
     expect(failed.details).to.include({reason: 'local-cdrom', exitStatus: 'migration aborted'})
   })
 
-  it('has the last lines of a log that nobody knows', () => {
+  it('an unrecognized task failure includes the last log lines', () => {
     const failed = failureOf('it broke', 'one', 'two')
     expect(failed.message).to.equal('migration of web failed: it broke')
     expect(failed.taskLog).to.deep.equal(['one', 'two', 'TASK ERROR: it broke'])

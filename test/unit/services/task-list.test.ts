@@ -33,7 +33,7 @@ describe('the list of tasks', () => {
     return {filters, list}
   }
 
-  it('has the newest first, and says where only our own are listed', async () => {
+  it("tasks are listed newest first, with a note if only the login's own are visible", async () => {
     expect(await setUp().list({limit: 3})).to.deep.equal({
       tasks: ['a 12 error', 'b 12 error', 'a 11 warning'],
       missing: [],
@@ -41,13 +41,13 @@ describe('the list of tasks', () => {
     })
   })
 
-  it('has only tasks that ended as asked for', async () => {
+  it('tasks can be filtered by outcome', async () => {
     const {filters, list} = setUp()
     expect(await list({states: ['running', 'ok'], nodes: ['a']})).to.deep.include({tasks: ['a 13 running', 'a 10 ok']})
     expect(filters.map(({source}) => source)).to.deep.equal(['active', 'archive'])
   })
 
-  it('says which nodes are missing, and fails if all are', async () => {
+  it('the task list names missing nodes, and fails if all are missing', async () => {
     const missing = [{node: 'b', reason: 'no answer from b'}]
     expect(await setUp({b: 'unreachable'}).list()).to.deep.include({missing, ownOnly: []})
     expect(await setUp({}, ['b']).list()).to.deep.include({missing: [{node: 'b', reason: 'the node is offline'}]})
@@ -55,7 +55,7 @@ describe('the list of tasks', () => {
     expect(await setUp({a: 'unreachable'}, ['b']).list()).to.equal('unreachable')
   })
 
-  it('also has those of a guest that was deleted, by its VMID', async () => {
+  it('the tasks of a deleted guest are found by its VMID', async () => {
     const {filters, list} = setUp()
     await list({guest: '101'})
     expect(filters.map(({vmid}) => vmid)).to.deep.equal([101, 101])

@@ -216,7 +216,7 @@ describe('why a task ended as it did', () => {
     })
   }
 
-  it('has a text of Proxmox VE for every cause it knows', () => {
+  it('every known cause has a real Proxmox VE message', () => {
     const shown = new Set([
       ...EXITS.map(([, reason]) => reason),
       ...LINES.map(([, , , reason]) => reason),
@@ -225,7 +225,7 @@ describe('why a task ended as it did', () => {
     expect(explainedReasons().filter((reason) => !shown.has(reason))).to.deep.equal([])
   })
 
-  it('tells of each guest of a backup what happened to it', async () => {
+  it('reports the result of each guest in a backup task', async () => {
     const {causes, next, lines} = await why({
       type: 'vzdump',
       id: '',
@@ -246,7 +246,7 @@ describe('why a task ended as it did', () => {
     expect(next).to.equal('homelab proxmox vm unlock 100 --dry-run')
   })
 
-  it('finds what QEMU said before it gave up', async () => {
+  it("finds QEMU's error before its exit", async () => {
     const {causes} = await why({
       exit: 'start failed: QEMU exited with code 1',
       log: [
@@ -257,7 +257,7 @@ describe('why a task ended as it did', () => {
     expect(causes.map(({reason}) => reason)).to.deep.equal(['bridge-missing'])
   })
 
-  it('says where a task stopped that died with its node, and what it left locked', async () => {
+  it('reports where a task stopped when its node died, and what it left locked', async () => {
     const explained = await why({
       type: 'qmclone',
       exit: 'unexpected status',
@@ -273,7 +273,7 @@ describe('why a task ended as it did', () => {
     expect(explained.guest).to.include({name: 'web', lock: 'clone'})
   })
 
-  it('tells what stands before the last line when nothing else looks like an error', async () => {
+  it('shows the text before the last line if no line looks like an error', async () => {
     const {lines, causes} = await why({exit: 'it broke', log: ['one', 'two', 'three', 'four', 'TASK ERROR: it broke']})
     expect(lines.map(({text}) => text)).to.deep.equal(['two', 'three', 'four', 'TASK ERROR: it broke'])
     expect(causes).to.deep.equal([])
@@ -294,7 +294,7 @@ describe('why a task ended as it did', () => {
     expect(fine).not.to.have.property('next')
   })
 
-  it('counts what comes again and again, and leaves the middle of very many out', async () => {
+  it('counts repeated lines, and omits the middle of long lists', async () => {
     const log = Array.from({length: 40}, (_, i) => `${'abcdefghij'[i % 10]}${'klmn'[Math.floor(i / 10)]} failed`)
     const {lines} = await why({exit: 'it broke', log: ['try 1 failed', 'try 2 failed', ...log]})
     expect(lines).to.have.length(20)

@@ -41,7 +41,7 @@ describe('waiting for a task', () => {
     })
   }
 
-  it('asks as often as was said, and tells when the task is over', async () => {
+  it('polls at the given interval, and reports the end of the task', async () => {
     const {clock, service} = setUp(running, running, ended())
     const told: unknown[] = []
     const waitOptions = {deadline: 1e9, pollIntervalMs: 700, onTask: (upid?: string) => told.push(upid)}
@@ -55,7 +55,7 @@ describe('waiting for a task', () => {
     expect(told).to.deep.equal([UPID, undefined])
   })
 
-  it('looks once more when the time is over', async () => {
+  it('polls a task once more at the deadline', async () => {
     for (const [last, kind] of [
       [running, 'timeout'],
       [ended(), undefined],
@@ -74,7 +74,7 @@ describe('waiting for a task', () => {
     expect([tasks.status.callCount, tasks.stop.callCount]).to.deep.equal([0, 0])
   })
 
-  it('tells the progress that the log has gained', async () => {
+  it('reports new progress from the task log', async () => {
     const {service, tasks} = setUp(running, running, running, ended())
     const logs = [['x', '(10.00%)', '(25.00%)'], [], ['(50.00%)']]
     tasks.log.callsFake(() => okAsync(logs.shift() ?? []))
@@ -84,7 +84,7 @@ describe('waiting for a task', () => {
     expect(tasks.log.getCalls().map(({args}) => args[1])).to.deep.equal([0, 3, 3])
   })
 
-  it('counts warnings as success, and hands them on', async () => {
+  it('task warnings count as success, and are returned', async () => {
     const {service, tasks} = setUp(ended('WARNINGS: 1'))
     tasks.log.callsFake(() => okAsync(['WARN: old machine', 'TASK WARNINGS: 1']))
     const warnings: string[] = []
@@ -93,7 +93,7 @@ describe('waiting for a task', () => {
     expect(warnings).to.have.length(1)
   })
 
-  it('makes a failure of a failed task only where it is to have ended well', async () => {
+  it('a failed task is a failure only if success was required', async () => {
     const {service, tasks} = setUp(ended('no space left'))
     tasks.log.callsFake(() => okAsync(['one', 'TASK ERROR: no space left']))
     expect((await service.wait(UPID, 'clone', {deadline: 1e9}))._unsafeUnwrap().outcome).to.equal('failed')
@@ -109,7 +109,7 @@ describe('following the log of a task', () => {
     return seen
   }
 
-  it('gives each line once, those after the end too', async () => {
+  it('returns each log line once, including those after the end', async () => {
     const {service, tasks} = setUp(running, failure('unreachable', 'cut'), running, ended())
     const logs = [['a', 'b'], [], ['c']]
     tasks.log.callsFake(() => okAsync(logs.shift() ?? []))
@@ -117,7 +117,7 @@ describe('following the log of a task', () => {
     expect(tasks.log.getCalls().map(({args}) => args[1])).to.deep.equal([0, 2, 2])
   })
 
-  it('ends with the time, at Ctrl-C, and with what is about the login', async () => {
+  it('following a log ends on a timeout, Ctrl-C or an authentication failure', async () => {
     expect(await follow(setUp(running).service, {deadline: 1000})).to.deep.equal(['timeout'])
     expect(await follow(setUp(running).service, {deadline: 1e9, signal: AbortSignal.abort()})).to.deep.equal([
       'interrupted',
@@ -145,7 +145,7 @@ describe('stopping a task', () => {
   }
 })
 
-describe('the task of a lost answer', () => {
+describe('the task of a lost response', () => {
   const task = (id: number): TaskSummary => ({
     upid: `UPID:a:0000000${id}:00000001:6B017633:qmclone:9000:root@pam:`,
     node: 'a',
@@ -162,14 +162,14 @@ describe('the task of a lost answer', () => {
     return {upid, clock, tasks}
   }
 
-  it('is looked for three times, always later', async () => {
+  it('a lost task is searched three times, with growing pauses', async () => {
     const {clock, tasks, upid} = await find([])
     expect([upid, tasks.list.callCount]).to.deep.equal([undefined, 3])
     expect(clock.slept).to.deep.equal([500, 1000, 2000])
     expect(tasks.list.firstCall.args).to.deep.equal(['a', {type: 'qmclone', vmid: 9000, since: {agoMs: 5500}}])
   })
 
-  it('was not there before, and is ours by its log', async () => {
+  it('a lost task must be new, and is identified by its log', async () => {
     expect((await find([[task(1)], [task(1), task(2)]], {known: new Set([task(1).upid])})).upid).to.equal(task(2).upid)
     const isOurs = async ([line]: readonly string[]) => line === task(3).upid
     expect(
@@ -186,7 +186,7 @@ describe('the task of a lost answer', () => {
   })
 })
 
-describe('several at a time', () => {
+describe('parallel operations', () => {
   /** Begins and ends of targets, in their order. */
   const run = async (targets: readonly string[], options: FanOut<string>) => {
     let [now, most] = [0, 0]
@@ -204,14 +204,14 @@ describe('several at a time', () => {
     return {most, results: results.map(({target, ok}) => `${target} ${ok}`)}
   }
 
-  it('are never more than was said, and results come in the order of the targets', async () => {
+  it('parallel operations respect the limit, and results keep the order of the targets', async () => {
     expect(await run(['a', 'bad', 'c', 'd'], {parallel: 2, failFast: false})).to.deep.equal({
       most: 2,
       results: ['a true', 'bad false', 'c true', 'd true'],
     })
   })
 
-  it('come one after the other in their queue', async () => {
+  it('operations in one queue run one after the other', async () => {
     const queueOf = (target: string) => target[0]!
     expect(await run(['a1', 'b1', 'a2', 'a3'], {parallel: 4, queueOf})).to.deep.equal({
       most: 2,
@@ -219,12 +219,12 @@ describe('several at a time', () => {
     })
   })
 
-  it('end after the first failure where that was asked for, and at Ctrl-C', async () => {
+  it('operations stop after the first failure on request, and on Ctrl-C', async () => {
     expect((await run(['a', 'bad', 'c'], {parallel: 1, failFast: true})).results).to.deep.equal(['a true', 'bad false'])
     expect((await run(['a'], {parallel: 1, failFast: false, signal: AbortSignal.abort()})).results).to.deep.equal([])
   })
 
-  it('wait for what they come after, and are left out when that fails', async () => {
+  it('an operation waits for its dependencies, and is skipped if they fail', async () => {
     const units = [
       {vmids: [1], after: [2]},
       {vmids: [2], after: []},
@@ -250,7 +250,7 @@ describe('several at a time', () => {
 })
 
 describe('wait options', () => {
-  it('ends with the time or a signal, and names the task that goes on', () => {
+  it('a wait ends on a timeout or a signal, and names the running task', () => {
     const clock = new FakeClock(1000)
     expect(checkDeadline({deadline: 1001}, clock, 'it')).to.equal(undefined)
     expect(checkDeadline({deadline: 1000}, clock, 'it'))
@@ -262,7 +262,7 @@ describe('wait options', () => {
     })
   })
 
-  it('hears of lost connections only', () => {
+  it('the wait observer receives only lost connections', () => {
     const heard: unknown[] = []
     const waitOptions = {deadline: 0, onAnswer: (_wait: string, lost?: Failure) => heard.push(lost?.kind)}
     for (const answer of [ok(1), err(failure('permission', '')), err(failure('unreachable', ''))])

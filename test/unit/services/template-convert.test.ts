@@ -38,7 +38,7 @@ describe('converting a guest to a template', () => {
     )
   }
 
-  it('is over when the configuration says so', async () => {
+  it('a conversion is complete when the configuration shows a template', async () => {
     expect(await convert([{}, failure('unreachable', 'no answer'), {template: 1}], UPID)).to.equal(
       'template true with task',
     )

@@ -86,7 +86,7 @@ describe('a new template', () => {
     })
   }
 
-  it('leaves a name that nobody else has, of a length that is allowed', () => {
+  it('a replaced template gets a unique name of a valid length', () => {
     const taken = [`${NAME}-20260102`, `${NAME}-20260102-2`].map((name) => ({name}))
     expect(datedName(NAME, provenance.builtAt, taken)).to.equal(`${NAME}-20260102-3`)
     for (const length of [50, 51, 63])

@@ -36,19 +36,19 @@ describe('where templates are built', () => {
       ({kind, message}) => `${kind}: ${message}`,
     )
 
-  it('is each node of those that are up, or each that is named, once', () => {
+  it('templates are built once on each online or named node', () => {
     expect(spots('all')).to.deep.equal(['pve1: pve1', 'pve2: pve2', 'pve10: pve10'])
     expect(spots(['pve2', 'pve2'])).to.deep.equal(['pve2: pve2'])
   })
 
-  it('is one of the nodes with the same shared storage, preferably one that can take the image', () => {
+  it('nodes with shared storage get one build, preferably on a node that can store the image', () => {
     expect(spots(['pve2', 'pve10'], layers('nas'))).to.deep.equal(['pve10: pve2 pve10'])
     const mixed = layers(undefined, {pve1: {storage: 'local'}, pve2: {storage: 'nas'}, pve10: {storage: 'nas'}})
     expect(spots('all', mixed)).to.deep.equal(['pve1: pve1', 'pve10: pve2 pve10'])
     expect(servedBy('pve2', 'nas', resources)).to.deep.equal(['pve2', 'pve10'])
   })
 
-  it('is no node that is down or unknown, nor one whose storage nobody has chosen', () => {
+  it('no template is built on an offline or unknown node, or without a chosen storage', () => {
     expect(spots(['pve3'])).to.contain('node-offline: ')
     expect(spots(['pve9'])).to.contain('not-found: node "pve9" not found')
     expect(spots(['pve2'], layers())).to.contain('usage: pve2 has more than one storage')
@@ -66,7 +66,7 @@ describe('the name of a template', () => {
       ({hint, message}) => `${message} | ${hint}`,
     )
 
-  it('may be borne by twins on other nodes only', () => {
+  it('a template name may repeat only on other nodes', () => {
     expect(taken(['pve1'], [guest(9000, 'x', 'pve2')])).to.equal('free')
     expect(taken(['pve1', 'pve2'], [guest(9000, 'x', 'pve2')]))
       .to.contain('VM 9000 on pve2')
@@ -76,7 +76,7 @@ describe('the name of a template', () => {
     expect(taken(['pve1'], [guest(100, 'y', 'pve1')])).to.equal('free')
   })
 
-  it('that was replaced has the date of its build, and a number where that is taken', () => {
+  it('a replaced template is named after its build date, with a number if that is taken', () => {
     const at = '2026-02-03T04:05:06.000Z'
     expect(datedName('ubuntu-24.04', at, [])).to.equal('ubuntu-24.04-20260203')
     const taken = [{name: 'ubuntu-24.04-20260203'}, {name: 'ubuntu-24.04-20260203-2'}]

@@ -154,7 +154,7 @@ describe('uploading a file', () => {
     })
   }
 
-  it('says how far it is, ten times a second at most, and at the end', async () => {
+  it('upload progress is reported at most ten times a second, and at the end', async () => {
     const steps: string[] = []
     await upload({
       onStep: ({fraction, text}) => void steps.push(`${fraction} ${text}`),

@@ -6,7 +6,7 @@ import {compareReleases} from '../../../src/services/access/release.js'
 import {Visibility} from '../../../src/services/access/visibility.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
-describe('what a login sees', () => {
+describe('the visibility of a login', () => {
   const missing = failure('not-found', 'VM "db" not found')
   const explained = async (permissions: object | undefined, kind: 'not-found' | 'timeout' = 'not-found', seen = 0) => {
     const pve = new StubPve()
@@ -17,7 +17,7 @@ describe('what a login sees', () => {
     return [failed.kind, (await visibility.remark()) !== undefined]
   }
 
-  it('is nothing without any permission, which explains what is missing', async () => {
+  it('a login without permissions sees nothing, which explains missing resources', async () => {
     expect(await explained({})).to.deep.equal(['permission', true])
     expect(await explained({'/': {}})).to.deep.equal(['not-found', false])
     expect(await explained(undefined)).to.deep.equal(['not-found', false])
@@ -25,7 +25,7 @@ describe('what a login sees', () => {
     expect(await explained({}, 'timeout')).to.deep.equal(['timeout', true])
   })
 
-  it('depends on the release, whose parts are numbers', () => {
+  it('visibility depends on the release, compared numerically', () => {
     const order = (a: string, b: string): number => Math.sign(compareReleases(a, b))
     const orders = [
       order('8.4', '9.0'),

@@ -71,7 +71,7 @@ const fromUrl = request({source: {kind: 'image', image: url}})
 const sent = (creations: {create: sinon.SinonStub}) => creations.create.firstCall.args[4] as Record<string, unknown>
 
 describe('creating VMs', () => {
-  it('names no processor that an old release does not know', async () => {
+  it('uses no CPU type that an old release lacks', async () => {
     const old = setUp('7.4-17')
     await old.create(request())
     expect(sent(old.creations)).not.to.have.property('cpu')
@@ -92,7 +92,7 @@ describe('creating VMs', () => {
     sinon.assert.notCalled(downloads.start)
   })
 
-  it('does not take a task for done whose disk is missing', async () => {
+  it('a finished task whose disk is missing is a failure', async () => {
     const {create, guests} = setUp()
     guests.config.callsFake(() => okAsync({boot: 'order=scsi0'}))
     const failed = (await create(fromUrl))._unsafeUnwrapErr()
@@ -114,7 +114,7 @@ describe('creating VMs', () => {
     for (const {devices} of [same, big]) sinon.assert.notCalled(devices.resize)
   })
 
-  it('downloads once for several on one node', async () => {
+  it('downloads an image once for several VMs on one node', async () => {
     const {downloads, service, creations} = setUp()
     const requested = {...fromUrl, node: 'a'}
     const plans = (await service.plan([{request: requested, count: 3}]))._unsafeUnwrap()
@@ -124,7 +124,7 @@ describe('creating VMs', () => {
     expect(creations.create.callCount).to.equal(3)
   })
 
-  it('uses what somebody else has downloaded meanwhile', async () => {
+  it('reuses an image that someone else has downloaded meanwhile', async () => {
     const {create, tasks} = setUp()
     tasks.status
       .onFirstCall()
@@ -163,7 +163,7 @@ describe('creating VMs', () => {
     expect(creations.create.firstCall.args[1]).to.equal('b')
   })
 
-  it('places several as if those before them were there, and none where one finds no place', async () => {
+  it('places each VM after the previous ones, and none if one does not fit', async () => {
     const {service, creations} = setUp()
     const requested = request({layers: {requested: {memoryBytes: 6 * GIB}, nodeDefaults: {}, defaults: {}}})
     const plans = (await service.plan([{request: requested, count: 4}]))._unsafeUnwrap()

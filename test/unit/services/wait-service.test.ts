@@ -99,7 +99,7 @@ function notify(story: Story) {
 }
 
 describe('WaitService', () => {
-  it('asks once when it is so already', async () => {
+  it('polls once if the condition already holds', async () => {
     const world = notify({states: [RUNNING]})
     const report = (await world.wait(['running', 'lock-free']))._unsafeUnwrap()
     expect(report).to.deep.equal({
@@ -118,7 +118,7 @@ describe('WaitService', () => {
     expect(world.clock.slept).to.deep.equal([])
   })
 
-  it('asks ever more seldom, and nothing inside the guest before it runs', async () => {
+  it('polls with growing intervals, and queries the guest only once it runs', async () => {
     const world = notify({
       states: [STOPPED, STOPPED, STOPPED, RUNNING],
       pings: [silent, true],
@@ -162,7 +162,7 @@ describe('WaitService', () => {
     expect(world.requested.addresses).to.equal(3)
   })
 
-  it('says of each condition what was last seen when the time is up', async () => {
+  it('a timeout reports the last state of each condition', async () => {
     const world = notify({states: [RUNNING], pings: [silent], addresses: [[]]})
     const failed = (await world.wait(['running', 'agent', 'ip4']))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('timeout')
@@ -184,7 +184,7 @@ describe('WaitService', () => {
     expect(world.clock.slept).to.deep.equal([7000, 7000])
   })
 
-  it('is content with any of them', async () => {
+  it('any one condition is enough on request', async () => {
     const world = notify({states: [RUNNING], pings: [silent]})
     const report = (await world.wait(['stopped', 'agent', 'lock-free'], {any: true}))._unsafeUnwrap()
     expect(report.conditions.map(({condition, met}) => (met ? condition : '')).join('')).to.equal('lock-free')
@@ -199,7 +199,7 @@ describe('WaitService', () => {
     expect((await lost.wait(['running']))._unsafeUnwrapErr().message).to.contain('no answer: no endpoint answers')
   })
 
-  it('ends at once when asking again cannot help', async () => {
+  it('ends at once if polling cannot help', async () => {
     const world = notify({states: [failure('permission', 'not allowed')]})
     expect((await world.wait(['running']))._unsafeUnwrapErr().kind).to.equal('permission')
     const inside = notify({states: [RUNNING], pings: [failure('permission', 'not allowed')]})
@@ -213,13 +213,13 @@ describe('WaitService', () => {
     expect(world.nodes).to.deep.equal(['pve1', 'pve1', 'pve3'])
   })
 
-  it('can no longer come true once the guest was deleted', async () => {
+  it('a wait fails once the guest is deleted', async () => {
     const failed = (await notify({states: [RUNNING, gone]}).wait(['stopped']))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('check-failed')
     expect(failed.details?.['reason']).to.equal('deleted')
   })
 
-  it('can no longer come true without an agent, or after an error of cloud-init', async () => {
+  it('a wait fails without an agent, or after a cloud-init error', async () => {
     const off = await notify({states: [{...RUNNING, agentEnabled: false}]}).wait(['running', 'agent'])
     expect(off._unsafeUnwrapErr().kind).to.equal('check-failed')
     expect(off._unsafeUnwrapErr().message).to.contain('not enabled')
@@ -233,7 +233,7 @@ describe('WaitService', () => {
     ).to.contain('not installed')
   })
 
-  it('of any: only when none is left that could', async () => {
+  it('a wait for any condition fails only when none can still hold', async () => {
     const some = notify({
       states: [
         {...RUNNING, agentEnabled: false},
@@ -255,7 +255,7 @@ describe('WaitService', () => {
     expect((await notify({states: managed}).wait(['running'], ours)).isOk()).to.equal(true)
   })
 
-  it('looks inside anew after a restart, and only then', async () => {
+  it('the guest is queried again only after a restart', async () => {
     const pings = [true, true] as const
     const addresses = [[], [], [ADDRESS]]
     const steady = notify({states: [RUNNING], pings, addresses})
@@ -275,7 +275,7 @@ describe('WaitService', () => {
     expect(failed.message).to.contain('still missing: running (last seen: stopped)')
   })
 
-  it('refuses before a start what cannot come true after it', async () => {
+  it('refuses an impossible condition before it starts the guest', async () => {
     const check = (states: readonly CurrentGuestStatus[], text: string) =>
       notify({states}).service.check(vm, {conditions: [parseWaitCondition(text)._unsafeUnwrap()], any: false})
     expect((await check([STOPPED], 'agent')).isOk()).to.equal(true)

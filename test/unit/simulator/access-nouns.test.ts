@@ -10,7 +10,7 @@ describe('simulated users, groups, roles and tokens', () => {
   })
   afterEach(() => api.close())
 
-  it('keeps users, and removes with them all that hangs on them', async () => {
+  it('stores users, and removes everything that depends on a deleted user', async () => {
     await api.call('POST', '/access/groups', {groupid: 'ops', comment: 'on call'})
     await api.call('POST', '/access/users', {userid: 'eve@pve', password: 'secret-enough', groups: 'ops'})
     await api.call('POST', '/access/users/eve@pve/token/ci', {privsep: 0})
@@ -50,7 +50,7 @@ describe('simulated users, groups, roles and tokens', () => {
     )
   })
 
-  it('gives a token another secret on 9.x only', async () => {
+  it("regenerates a token's secret only on 9.x", async () => {
     expect(await api.failure('PUT', '/access/users/admin@pve/token/full', {regenerate: 1})).to.match(
       /^400 .*regenerate/,
     )

@@ -88,7 +88,7 @@ describe('simulator tickets', () => {
   const key = 'k'
   const now = 1_800_000_000
 
-  it('are good for two hours, and for clocks five minutes ahead', () => {
+  it('tickets are valid for two hours, and for clocks up to five minutes ahead', () => {
     const ticket = makeTicket(key, 'admin@pve', now)
     expect(ticket).to.match(/^PVE:admin@pve:6B49D200::[\w+/]{342}==$/)
     expect(ticketUser(key, ticket, now + 7199)).to.equal('admin@pve')
@@ -97,7 +97,7 @@ describe('simulator tickets', () => {
     expect(ticketUser(key, ticket, now - 301)).to.equal(undefined)
   })
 
-  it('are refused when changed, cut, or of another key', () => {
+  it('tickets are refused if modified, truncated or signed with another key', () => {
     const ticket = makeTicket(key, 'admin@pve', now)
     expect(ticketUser(key, ticket.replace('admin', 'root'), now)).to.equal(undefined)
     expect(ticketUser(key, ticket.slice(0, -10), now)).to.equal(undefined)
@@ -105,7 +105,7 @@ describe('simulator tickets', () => {
     expect(ticketUser(key, 'PVE:admin@pve:deadbeef::xxxx', now)).to.equal(undefined)
   })
 
-  it('are worth nothing while the second factor is missing', () => {
+  it('a ticket is invalid while the second factor is missing', () => {
     const half = makeHalfTicket(key, 'admin@pve', {totp: true}, now)
     expect(half).to.match(/^PVE:!tfa!%7B%22totp%22%3Atrue%7D:/)
     expect(ticketUser(key, half, now)).to.equal(undefined)
@@ -113,7 +113,7 @@ describe('simulator tickets', () => {
     expect(isHalfTicket(key, 'viewer@pve', half, now)).to.equal(false)
   })
 
-  it('come with a CSRF token bound to the user', () => {
+  it('a ticket comes with a CSRF token bound to the user', () => {
     const token = makeCsrfToken(key, 'admin@pve', now)
     expect(token).to.match(/^[\dA-F]{8}:[\w+/]{43}$/)
     expect(isCsrfToken(key, 'admin@pve', token, now + 60)).to.equal(true)
@@ -157,7 +157,7 @@ describe('simulator authentication', () => {
 
   const header = (token: string) => ({authorization: `PVEAPIToken=${token}`})
 
-  it('says before 9.1.5 what is wrong with a token', () => {
+  it('before 9.1.5, a token error gives its reason', () => {
     const world = newWorld()
     const secret = '11111111-1111-4111-8111-111111111111'
     expect(refusal(world, header(`root@pam!t1=${secret}`))).to.equal('let in')
@@ -171,7 +171,7 @@ describe('simulator authentication', () => {
     expect(refusal(world, header(`root@pam!t1=${secret}`))).to.equal("user 'root@pam' is disabled")
   })
 
-  it('says nothing since', () => {
+  it('since 9.1.5, a token error gives no reason', () => {
     const world = newWorld('9.2')
     expect(refusal(world, header('root@pam!t1=x'))).to.equal('Authentication failed!')
     expect(refusal(world, {cookie: 'PVEAuthCookie=PVE:root@pam:0::x'})).to.equal('Authentication failed!')

@@ -27,7 +27,7 @@ describe('simulated backups', () => {
       })
     })
 
-    it('holds what was saved, and gives it back to another VM', async () => {
+    it('a backup contains the saved data, and restores it to another VM', async () => {
       await api.task('POST', '/nodes/pve1/vzdump', {
         vmid: 100,
         storage: 'local',
@@ -86,7 +86,7 @@ describe('simulated backups', () => {
       expect(left.filter((backup: {protected?: number}) => backup.protected === 1)).to.have.length(1)
     })
 
-    it('keeps all once, and makes none where there is no room and nothing may go', async () => {
+    it('keeps all backups once, and makes none without free space or expired backups', async () => {
       await api.call('PUT', '/storage/local', {'prune-backups': 'keep-last=1'})
       const run = async (params: Readonly<Record<string, number | string>> = {}) => {
         const status = await api.task('POST', '/nodes/pve1/vzdump', {vmid: 100, storage: 'local', ...params})
@@ -108,7 +108,7 @@ describe('simulated backups', () => {
       )
     })
 
-    it('lets those prune who may manage the storage, and everybody go without', async () => {
+    it('pruning needs the storage privilege, and backups without pruning do not', async () => {
       await api.call('POST', '/access/users', {userid: 'ops@pve'})
       await api.call('PUT', '/access/acl', {path: '/', users: 'ops@pve', roles: 'PVEVMAdmin,PVEDatastoreUser'})
       const run = (params: Readonly<Record<string, number | string>>) =>
@@ -179,7 +179,7 @@ describe('simulated backups', () => {
       await api.task('POST', '/nodes/n3/qemu', {vmid: 101, name: 'db', memory: '64', scsi0: 'shared:1,format=qcow2'})
     })
 
-    it('has nothing to do with guests of other nodes', async () => {
+    it('a backup ignores guests on other nodes', async () => {
       const tasks = api.world.store.of('tasks').size
       expect(await api.call('POST', '/nodes/n1/vzdump', {vmid: 101, storage: 'shared'})).to.equal('OK')
       expect(api.world.store.of('tasks').size).to.equal(tasks)
@@ -260,7 +260,7 @@ describe('planned backups', () => {
     world.close()
   })
 
-  it('does not make up for runs that were due before a job was made or planned anew', async () => {
+  it('does not catch up on runs that were due before a job was created or rescheduled', async () => {
     const api = openApiWorld('demo', {time: 'stepped'})
     const {clock} = api.world
     const runs = () => [...api.world.store.of('tasks').values()].filter(({type}) => type === 'vzdump').length

@@ -11,7 +11,7 @@ const MIB = 1024 ** 2
 /** Nodes send their figures so often. */
 const CYCLE = 10
 
-describe('what /cluster/resources says of guests', () => {
+describe('guests in /cluster/resources', () => {
   let cluster: Cluster
   beforeEach(() => {
     cluster = openCluster()
@@ -31,7 +31,7 @@ describe('what /cluster/resources says of guests', () => {
   const nextUpdate = (node = 'n1') =>
     pass(CYCLE - (((cluster.world.clock.nowMs() - cluster.world.broadcasts.sentAt(node)) / 1000) % CYCLE))
 
-  it('is nothing but that they are there, until their node has sent its figures', async () => {
+  it('a new guest has no details until its node has sent statistics', async () => {
     await nextUpdate()
     await cluster.make(['n1 qemu', {vmid: 100, name: 'web'}])
     expect(await listed()).to.deep.equal({id: 'qemu/100', vmid: 100, type: 'qemu', node: 'n1', status: 'unknown'})
@@ -40,7 +40,7 @@ describe('what /cluster/resources says of guests', () => {
     expect(await listed()).to.include({name: 'web', status: 'stopped', template: 0, maxmem: 64 * MIB})
   })
 
-  it('has changed names, states and figures with the next update, and node, lock and tags at once', async () => {
+  it('names, states and statistics change with the next update, and node, lock and tags at once', async () => {
     await cluster.make(['n1 qemu', {vmid: 100, name: 'web'}])
     await nextUpdate()
     await done('POST /nodes/n1/qemu/100/status/start')
@@ -56,7 +56,7 @@ describe('what /cluster/resources says of guests', () => {
     expect(await listed()).to.include({uptime: uptime + CYCLE})
   })
 
-  it('has its own moment on each node', async () => {
+  it('each node sends its update at its own time', async () => {
     await cluster.make(['n1 qemu', {vmid: 100}], ['n2 qemu', {vmid: 200}])
     await pass(CYCLE)
     await nextUpdate('n1')
@@ -68,7 +68,7 @@ describe('what /cluster/resources says of guests', () => {
     expect((await listed(100)).name).to.equal('one')
   })
 
-  it('is said of a deleted guest for five minutes, whoever has its VMID', async () => {
+  it("a deleted guest's details are shown for five minutes, for any guest with its VMID", async () => {
     await cluster.make(['n1 qemu', {vmid: 100, name: 'old'}])
     await done('POST /nodes/n1/qemu/100/template')
     await nextUpdate()
@@ -88,7 +88,7 @@ describe('what /cluster/resources says of guests', () => {
       .and.not.have.property('name')
   })
 
-  it('has the tags of a deleted guest as well since 9.2, until the next update', async () => {
+  it("since 9.2, a deleted guest's tags also stay until the next update", async () => {
     cluster.close()
     cluster = openCluster('9.2')
     await cluster.make(['n1 qemu', {vmid: 100, name: 'old', tags: 'blue'}])
@@ -102,7 +102,7 @@ describe('what /cluster/resources says of guests', () => {
     expect(await listed()).to.include({name: 'new', tags: 'red'})
   })
 
-  it('is what a server process has read, which asks again after two seconds', async () => {
+  it('each server process caches the resource list for two seconds', async () => {
     await cluster.make(['n1 qemu', {vmid: 100, name: 'web'}])
     await nextUpdate()
     await done('PUT /nodes/n1/qemu/100/config', {name: 'db'})
@@ -115,7 +115,7 @@ describe('what /cluster/resources says of guests', () => {
     expect((await listed(100, {worker: 'a'})).name).to.equal('db')
   })
 
-  it('has the words of QEMU for a VM that is paused, or only started for its backup', async () => {
+  it("a paused VM, or one started only for its backup, has QEMU's status", async () => {
     await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'shared:1'}], ['n1 qemu', {vmid: 101}])
     await done('POST /nodes/n1/qemu/101/status/start')
     await done('POST /nodes/n1/qemu/101/status/suspend')
@@ -142,7 +142,7 @@ describe('what /cluster/resources says of guests', () => {
     expect(await live()).to.include({status: 'running'})
   })
 
-  it('is a temporary configuration if the node sends its figures while a guest is made', async () => {
+  it('a guest that is being created shows a temporary configuration', async () => {
     await cluster.make(['n1 qemu', {vmid: 100, name: 'web', scsi0: 'shared:1'}])
     await cluster.outcome('POST /nodes/n1/qemu/100/status/start')
     const sent = cluster.world.broadcasts.sentAt('n1')
@@ -156,7 +156,7 @@ describe('what /cluster/resources says of guests', () => {
       .and.not.have.property('lock')
   })
 
-  it('grows old while pvestatd hangs; after five minutes nothing is known of the node, which answers', async () => {
+  it('the list goes stale while pvestatd hangs, and the node is unknown after five minutes', async () => {
     await cluster.make(['n1 qemu', {vmid: 100, name: 'web'}])
     await nextUpdate()
     cluster.world.broadcasts.silence('n1')
@@ -177,7 +177,7 @@ describe('what /cluster/resources says of guests', () => {
     expect((await onNode('/nodes')).status).to.equal('online')
   })
 
-  it('is nothing of a new storage until its node has sent figures, although the node can use it', async () => {
+  it('a new storage is not listed until its node has sent statistics, although it is usable', async () => {
     await cluster.call('POST /storage', {storage: 'fast', type: 'dir', path: '/srv/fast', content: 'images'})
     const seen = async (node: string) =>
       (await cluster.call('GET /cluster/resources', {type: 'storage'})).find(
@@ -193,7 +193,7 @@ describe('what /cluster/resources says of guests', () => {
     expect(await seen('n2')).to.include({status: 'available'})
   })
 
-  it('goes for the figures of nodes and storages, too', async () => {
+  it('the statistics of nodes and storages go stale too', async () => {
     await cluster.make(['n1 qemu', {vmid: 100, memory: 512}])
     await nextUpdate()
     const figures = async () => {
@@ -219,7 +219,7 @@ describe('what /cluster/resources says of guests', () => {
 describe('a simulator whose time is instant', () => {
   const create = {vmid: '100', name: 'web'}
 
-  it('has new figures a moment later', async () => {
+  it('at instant speed, new statistics arrive a moment later', async () => {
     const simulator = await startSimulator({fixture: 'empty', speed: 'instant'})
     const {ask, exitStatus} = clientOf(simulator)
     const listed = async () => (await ask('GET', '/cluster/resources', {type: 'vm'})).data[0]
@@ -229,7 +229,7 @@ describe('a simulator whose time is instant', () => {
     await simulator.stop()
   })
 
-  it('has them when a test says so, if that holds them back', async () => {
+  it('a test can hold statistics back and release them', async () => {
     const simulator = await startSimulator({fixture: 'demo', speed: 'instant', holdUpdates: true})
     const {ask, exitStatus} = clientOf(simulator)
     const listed = async (vmid: number) =>
@@ -252,7 +252,7 @@ describe('a simulator whose time is instant', () => {
     await simulator.stop()
   })
 
-  it('knows nothing of a node whose pvestatd hangs, until it goes on', async () => {
+  it('a node whose pvestatd hangs is unknown until it continues', async () => {
     const simulator = await startSimulator({fixture: 'demo', speed: 'instant'})
     const {ask} = clientOf(simulator)
     const status = async () =>

@@ -22,7 +22,7 @@ describe('simulator clock', () => {
     clock.stop()
   })
 
-  it('lets patience last a moment at instant speed', async () => {
+  it('timeouts last a moment at instant speed', async () => {
     const clock = new Clock({kind: 'instant'})
     const fired: string[] = []
     const waitOptions = clock.sleep(1, {wait: 'patience'}).then(() => fired.push('patience'))
@@ -32,7 +32,7 @@ describe('simulator clock', () => {
     clock.stop()
   })
 
-  it('moves a stepped clock by advance alone, and through what wakes up meanwhile', async () => {
+  it('a stepped clock moves only by advance, and fires the timers on the way', async () => {
     const clock = new Clock({kind: 'stepped'}, 4_000_000_000_000)
     const seen: number[] = []
     const start = clock.nowMs()

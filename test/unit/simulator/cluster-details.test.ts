@@ -221,7 +221,7 @@ describe('a cluster of three in detail', () => {
       })
     })
 
-    it('refuses to let a node go, keeps the state of a VM it cannot suspend, and lets everybody in', async () => {
+    it('a split cluster refuses to remove a node, keeps the state of a VM it cannot suspend, and allows logins', async () => {
       await cluster.make(['n1 qemu', {vmid: 500, scsi0: 'shared:1'}])
       await start(500)
       for (const node of ['n2', 'n3']) cluster.world.killNode(node, 20)
@@ -269,7 +269,7 @@ describe('a cluster of three in detail', () => {
       expect(await service('vm:400')).to.include({node: 'n3', crm_state: 'started'})
     })
 
-    it('stops one hard, and leaves it stopped', async () => {
+    it('a hard stop leaves an HA guest stopped', async () => {
       expect(await cluster.outcome('POST /nodes/n2/qemu/400/status/stop')).to.equal('task: OK')
       const wanted = async () => (await cluster.call('GET /cluster/ha/resources/vm:400')).state
       // the master notes what the task has only handed in
@@ -283,7 +283,7 @@ describe('a cluster of three in detail', () => {
       expect(cluster.world.store.of('guests').get(400)!.run).to.equal(undefined)
     })
 
-    it('moves one that is stopped, as it is', async () => {
+    it('a stopped HA guest migrates and stays stopped', async () => {
       await cluster.outcome('POST /nodes/n2/qemu/400/status/stop')
       await pass(40)
       expect(await cluster.outcome('POST /nodes/n2/qemu/400/migrate', {target: 'n3'})).to.equal('task: OK')
@@ -292,7 +292,7 @@ describe('a cluster of three in detail', () => {
       expect(cluster.world.store.of('guests').get(400)).to.include({node: 'n3'}).and.not.have.property('run')
     })
 
-    it('takes local disks along', async () => {
+    it('an HA migration includes local disks', async () => {
       await cluster.make(['n2 qemu', {vmid: 401, scsi0: 'local:1'}])
       await cluster.outcome('POST /cluster/ha/resources', {sid: 'vm:401'})
       await pass(25)
@@ -301,7 +301,7 @@ describe('a cluster of three in detail', () => {
       expect(await service('vm:401')).to.include({node: 'n3', crm_state: 'started'})
     })
 
-    it('leaves one where it is put, outside of a group that is no must and takes nothing back', async () => {
+    it('an HA guest stays outside a group that is unrestricted and has no failback', async () => {
       const group = {group: 'home', nodes: 'n2:2,n1', nofailback: 1}
       expect(await cluster.outcome('POST /cluster/ha/groups', group)).to.equal('200 null')
       await cluster.outcome('PUT /cluster/ha/resources/vm:400', {group: 'home'})
@@ -313,7 +313,7 @@ describe('a cluster of three in detail', () => {
       expect(await service('vm:400')).to.include({node: 'n2', crm_state: 'started'})
     })
 
-    it('drops a request to go where it is', async () => {
+    it('an HA request to migrate to the current node is dropped', async () => {
       const before = await cluster.call('GET /cluster/tasks')
       expect(await cluster.outcome('POST /cluster/ha/resources/vm:400/migrate', {node: 'n2'})).to.equal('200 null')
       await pass(30)
@@ -321,12 +321,12 @@ describe('a cluster of three in detail', () => {
       expect(await cluster.call('GET /cluster/tasks')).to.have.length(before.length)
     })
 
-    describe('and a node in maintenance', () => {
+    describe('with a node in maintenance', () => {
       const command = (text: string) => queueCommand(cluster.world, text)
       const nodes = async () =>
         (await cluster.call('GET /cluster/resources', {type: 'node'})).map((entry: Answer) => entry.hastate)
 
-      it('moves them away, and back afterwards', async () => {
+      it('maintenance mode migrates HA guests away, and back afterwards', async () => {
         await cluster.make(['n2 qemu', {vmid: 401, scsi0: 'shared:1'}])
         command('enable-node-maintenance n2')
         await pass(60)
@@ -348,7 +348,7 @@ describe('a cluster of three in detail', () => {
         expect(await nodes()).to.deep.equal(['online', 'online', 'online'])
       })
 
-      it('leaves one where it is that has no other node, and brings none back that need not come', async () => {
+      it('maintenance mode leaves a guest without another node, and returns only those that must return', async () => {
         await cluster.outcome('POST /cluster/ha/groups', {group: 'only', nodes: 'n2', restricted: 1})
         await cluster.outcome('PUT /cluster/ha/resources/vm:400', {group: 'only'})
         command('enable-node-maintenance n2')
@@ -373,7 +373,7 @@ describe('a cluster of three in detail', () => {
       expect((await service('vm:200')).crm_state).to.equal('error')
     })
 
-    it('counts as old what the managers of the others said before the quorum was lost', async () => {
+    it('the status of other HA managers is stale after the quorum is lost', async () => {
       cluster.world.killNode('n1')
       cluster.world.killNode('n3')
       await pass(60)

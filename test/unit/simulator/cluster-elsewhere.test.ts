@@ -20,7 +20,7 @@ function check(cluster: () => Cluster, rows: readonly Row[]): void {
     })
 }
 
-describe('a cluster of three, asked', () => {
+describe('requests to a cluster of three', () => {
   let cluster: Cluster
   before(async () => {
     cluster = openCluster()
@@ -94,7 +94,7 @@ describe('a cluster of three, asked', () => {
       )
   })
 
-  describe('for nodes', () => {
+  describe('requests for nodes', () => {
     check(
       () => cluster,
       [
@@ -113,7 +113,7 @@ describe('a cluster of three, asked', () => {
     )
   })
 
-  describe('for guests on the wrong node', () => {
+  describe('requests for guests on the wrong node', () => {
     const reads = ['config', 'status/current', 'status', 'pending', 'snapshot', 'cloudinit', 'migrate']
     const ctReads = ['config', 'status/current', 'status', 'pending', 'snapshot']
     const at = (verb: string, name: string) => `${verb} /nodes/n1/qemu/100${name}`
@@ -163,7 +163,7 @@ describe('a cluster of three, asked', () => {
     )
   })
 
-  describe('to make or clone guests', () => {
+  describe('requests to create or clone guests', () => {
     const clone = (name: string) => `POST /nodes/${name}/clone`
     check(
       () => cluster,
@@ -245,7 +245,7 @@ describe('a cluster of three, asked', () => {
       )
     })
 
-    it('starts a VM once, whoever else wants to', async () => {
+    it('concurrent starts start a VM once', async () => {
       const starts = await Promise.all(
         ['n1', 'n3'].map((via) => cluster.outcome('POST /nodes/n2/qemu/100/status/start', {}, {via})),
       )

@@ -19,7 +19,7 @@ describe('a cluster of three whose third node loses its power', () => {
   })
   afterEach(() => cluster.close())
 
-  it('shows less of it as time goes by', async () => {
+  it("a dead node's details disappear over time", async () => {
     const {world, call} = cluster
     world.killNode('n3')
     await world.clock.advance(9)
@@ -71,7 +71,7 @@ describe('a cluster of three whose third node loses its power', () => {
     expect(await outcome('GET /nodes/n3/rrddata', {timeframe: 'hour'})).to.match(/^200 /)
   })
 
-  it('lets everybody wait who asks while the first still searches for it, each node for itself', async () => {
+  it('all requests wait while the first one still searches for the dead node, separately on each node', async () => {
     const {world, call} = cluster
     world.killNode('n3', 20)
     const ended: string[] = []
@@ -104,7 +104,7 @@ describe('a cluster of three whose third node loses its power', () => {
     expect(log).to.match(/ERROR: migration aborted \(duration 00:00:0\d\): Can't connect to destination address using/)
   })
 
-  it('comes back in steps: heard, answering, with figures; its unfinished clone stays', async () => {
+  it('a node returns in steps: member, responsive, with statistics; its unfinished clone stays', async () => {
     const {world, call, outcome} = cluster
     const upid = await call('POST /nodes/n3/qemu/401/clone', {newid: 450, full: 1})
     await world.clock.advance(0.5)
@@ -147,7 +147,7 @@ describe('a cluster of three whose third node loses its power', () => {
   })
 })
 
-describe('a node that is only half there', () => {
+describe('a partly failed node', () => {
   let cluster: Cluster
   before(async () => {
     cluster = openCluster()
@@ -283,12 +283,12 @@ describe('a node without quorum', () => {
       expect(cluster.took()).to.be.within(8.9, 9.3)
     })
 
-  it('says so of wrong parameters first', async () => {
+  it('a node without quorum reports invalid parameters first', async () => {
     expect(await cluster.outcome('PUT /cluster/options', {keyboard: 'xx'})).to.match(/^400 /)
     expect(cluster.took()).to.be.at.most(0.1)
   })
 
-  it('fails in the midst of what it began', async () => {
+  it('a node without quorum fails running operations', async () => {
     const {world, outcome} = cluster
     const sizes = () => [...world.store.of('volumes').values()].find(({vmid}) => vmid === 501)!.size
     const before = sizes()
@@ -304,7 +304,7 @@ describe('a node without quorum', () => {
     expect(cluster.log().join('\n')).to.match(/Backup of VM 500 failed - unable to open file .*500\.conf\.tmp\.\d+/)
   })
 
-  it('still lets guests be stopped, and changes what is its own', async () => {
+  it('a node without quorum can still stop guests and change its local settings', async () => {
     const {outcome} = cluster
     cluster.world.store.of('haResources').delete('vm:500')
     for (const verb of ['suspend', 'resume', 'reset'])
@@ -330,7 +330,7 @@ describe('highly available guests of a cluster of three', () => {
   const service = async () =>
     (await cluster.call('GET /cluster/ha/status/current')).find(({sid}: Answer) => sid === 'vm:400')
 
-  it('are checked when they are added, their groups and kinds are not', async () => {
+  it('a new HA resource is validated, but not its group and type', async () => {
     const {call, outcome} = cluster
     expect(await outcome('POST /cluster/ha/groups', {group: 'g12', nodes: 'n1,n9'})).to.equal('200 null')
     expect(await outcome('POST /cluster/ha/groups', {group: 'g12', nodes: 'n1'})).to.equal(
@@ -351,7 +351,7 @@ describe('highly available guests of a cluster of three', () => {
     )
   })
 
-  it('start, stop and move some time after the task that asked for it', async () => {
+  it('HA guests start, stop and move some time after the requesting task', async () => {
     const {world, outcome} = cluster
     const isRunning = () => world.store.of('guests').get(400)!.run !== undefined
     await add()
@@ -386,7 +386,7 @@ describe('highly available guests of a cluster of three', () => {
     expect(isRunning()).to.equal(true)
   })
 
-  it('go where they are told, and back into a restricted group on their own', async () => {
+  it('HA guests migrate on request, and return to a restricted group by themselves', async () => {
     const {world, outcome} = cluster
     await outcome('POST /cluster/ha/groups', {group: 'g12', nodes: 'n1,n2', restricted: 1})
     await add({group: 'g12'})
@@ -404,7 +404,7 @@ describe('highly available guests of a cluster of three', () => {
     expect(world.store.of('guests').get(400)!.node).to.be.oneOf(['n1', 'n2'])
   })
 
-  it('are recovered from a dead node two minutes later; others stay', async () => {
+  it('HA guests are recovered from a dead node after two minutes, and other guests stay', async () => {
     const {world, call} = cluster
     await add()
     await world.clock.advance(25)

@@ -7,7 +7,7 @@ const ROOT = {user: 'root@pam'}
 /** A log without its time stamps. */
 const plain = (lines: readonly string[]) => lines.map((line) => line.replace(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d /, ''))
 
-describe('a VM on its way to another node', () => {
+describe('a migrating VM', () => {
   let cluster: Cluster
   beforeEach(() => {
     cluster = openCluster()
@@ -68,7 +68,7 @@ describe('a VM on its way to another node', () => {
       return {over: over.at, moved: moved.at}
     }
 
-    it('is in postmigrate if the source says so in between, until the target speaks of it', async () => {
+    it('a VM is listed as postmigrate until the target node reports it', async () => {
       const {over, moved} = await handover()
       await waitForRoundIn((over + moved) / 2)
       const seen = await watch('n2', 'n1')
@@ -86,7 +86,7 @@ describe('a VM on its way to another node', () => {
       expect(next.uptime).to.be.below(last.uptime)
     })
 
-    it('just runs if the source had nothing to say in between, with its old figures until the target speaks', async () => {
+    it('a VM is listed as running with old statistics until the target node reports it', async () => {
       const {over} = await handover()
       await waitForRoundIn(over - 1)
       const seen = await watch('n2', 'n1')
@@ -96,7 +96,7 @@ describe('a VM on its way to another node', () => {
       expect(new Set(arrived.filter(({at}) => at < over + 2).map(({uptime}) => uptime)).size).to.equal(1)
     })
 
-    it('keeps the last word of the source when the target dies first', async () => {
+    it("a VM keeps the source's last status if the target dies first", async () => {
       const {over, moved} = await handover()
       await waitForRoundIn((over + moved) / 2)
       await begin('n1', {}, 100, 'n2')
@@ -108,7 +108,7 @@ describe('a VM on its way to another node', () => {
       expect(await listed()).to.include({node: 'n1', status: 'unknown'})
     })
 
-    it('is paused, too, when QEMU says so', async () => {
+    it('a VM is listed as paused if QEMU reports that', async () => {
       await runningVm()
       await cluster.call('POST /nodes/n1/qemu/100/status/suspend')
       await pass(12)
@@ -116,7 +116,7 @@ describe('a VM on its way to another node', () => {
       expect((await cluster.call('GET /nodes/n1/qemu'))[0].status).to.equal('running')
     })
 
-    it('runs on where it was when its migration ends in between', async () => {
+    it('a VM keeps running on its source if the migration is aborted', async () => {
       const {over} = await handover()
       const upid = await begin('n1', {}, 100, 'n2')
       await pass(over + 0.3)
@@ -130,12 +130,12 @@ describe('a VM on its way to another node', () => {
     })
   })
 
-  describe('and changes meanwhile', () => {
+  describe('changes during a migration', () => {
     const change = (params: Params = {memory: 128}) => cluster.outcome('PUT /nodes/n1/qemu/100/config', params, ROOT)
     const gone = "500 Configuration file 'nodes/n1/qemu-server/100.conf' does not exist"
     const nowhere = "task: unable to find configuration file for VM 100 on node 'n1'"
 
-    it('let them wait for its end, when it is gone', async () => {
+    it('a change waits until the migration ends and the VM has left', async () => {
       await runningVm()
       const upid = await begin('n2')
       await pass(1)
@@ -155,7 +155,7 @@ describe('a VM on its way to another node', () => {
       expect((await cluster.call('GET /nodes/n2/qemu/100/config')).memory).to.equal('64')
     })
 
-    it('give up after ten seconds', async () => {
+    it('a change during a migration times out after ten seconds', async () => {
       await runningVm({scsi0: 'local:8'})
       await begin('n2', {'with-local-disks': 1})
       await pass(1)
@@ -163,7 +163,7 @@ describe('a VM on its way to another node', () => {
       expect(cluster.took()).to.be.within(9.9, 10.2)
     })
 
-    it('check their parameters before they wait', async () => {
+    it('a change validates its parameters before it waits', async () => {
       await runningVm()
       await begin('n2')
       await pass(1)
@@ -171,14 +171,14 @@ describe('a VM on its way to another node', () => {
       expect(cluster.took()).to.be.below(0.2)
     })
 
-    it('are refused at once when nobody migrates, but the configuration says so', async () => {
+    it('a change is refused at once if only a stale lock indicates a migration', async () => {
       await runningVm()
       await change({lock: 'migrate'})
       expect(await change()).to.equal('500 VM is locked (migrate)')
       expect(cluster.took()).to.be.below(0.2)
     })
 
-    it('wait for a container, too', async () => {
+    it('a change also waits for a migrating container', async () => {
       await cluster.make(['n1 lxc', {vmid: 200, rootfs: 'local:1'}])
       await cluster.call('POST /nodes/n1/lxc/200/migrate', {target: 'n2'})
       await pass(0.4)
@@ -198,7 +198,7 @@ describe('a VM on its way to another node', () => {
 
     const INSECURE = {migration_type: 'insecure'}
 
-    it('sends its memory to a port of the target, when root asks for that', async () => {
+    it('an insecure migration sends memory to a port of the target if root requests it', async () => {
       await runningVm()
       const lines = await run(INSECURE)
       expect(lines).to.include.members([
@@ -210,7 +210,7 @@ describe('a VM on its way to another node', () => {
       expect(lines.join('\n')).not.to.contain('unix:')
     })
 
-    it('does so by default where the datacenter says so, and not where the call says otherwise', async () => {
+    it('an insecure migration is the default if the datacenter sets it, unless the call overrides it', async () => {
       const memory = (lines: readonly string[]) =>
         lines
           .find((line) => line.startsWith('starting online/live'))!
@@ -230,7 +230,7 @@ describe('a VM on its way to another node', () => {
       }
     })
 
-    it('takes ports nobody else takes, one more for its disks', async () => {
+    it('an insecure migration uses free ports, and one more for disks', async () => {
       await runningVm({scsi0: 'local:1'}, 100)
       await runningVm({}, 101)
       const first = await begin('n3', {...INSECURE, 'with-local-disks': 1}, 100)

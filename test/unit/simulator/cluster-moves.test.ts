@@ -53,7 +53,7 @@ describe('moving guests in a cluster of three', () => {
       }
     })
 
-    it('refuses at once what cannot be', async () => {
+    it('refuses an impossible migration at once', async () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'local2:1'}])
       expect(await migrate({})).to.match(/^400 .*target: property is missing and it is not optional/)
       expect(await migrate({target: 'n1'})).to.equal(
@@ -87,7 +87,7 @@ describe('moving guests in a cluster of three', () => {
       expect(task).to.include({node: 'n1', id: '100', user: 'root@pam'})
     })
 
-    it('goes on running when it moves online', async () => {
+    it('a VM keeps running during an online migration', async () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'shared:1'}])
       await start()
       expect(await migrate({target: 'n2', online: 1})).to.equal('task: OK')
@@ -113,7 +113,7 @@ describe('moving guests in a cluster of three', () => {
       expect(task).to.include({node: 'n2', id: '100', status: 'OK'})
     })
 
-    it('copies local disks when stopped, and needs to be told to when running', async () => {
+    it('local disks are copied offline, and need a flag online', async () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'local:1,format=qcow2'}])
       expect(await migrate({target: 'n2'})).to.equal('task: OK')
       inOrder(
@@ -158,7 +158,7 @@ describe('moving guests in a cluster of three', () => {
       expect((await cluster.call('GET /nodes/n1/qemu/100/config')).scsi0).to.match(/^shared:/)
     })
 
-    it('stays where it is with a local image or device, unless root forces it', async () => {
+    it('a VM with a local image or device does not migrate unless root forces it', async () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'shared:1', usb0: 'host=1234:5678'}])
       expect(await migrate({target: 'n2'})).to.equal('task: migration aborted')
       expect(plain(cluster)[0]).to.equal(
@@ -191,7 +191,7 @@ describe('moving guests in a cluster of three', () => {
       )
     })
 
-    it('is locked on its way, and a task stopped then has problems', async () => {
+    it('a VM is locked during its migration, and stopping the task reports problems', async () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'local:8'}])
       await start()
       const done = migrate({target: 'n2', online: 1, 'with-local-disks': 1})
@@ -211,7 +211,7 @@ describe('moving guests in a cluster of three', () => {
       cluster.outcome('POST /nodes/n1/lxc/200/migrate', params)
     const start = () => cluster.outcome('POST /nodes/n1/lxc/200/status/start')
 
-    it('cannot move online, and must be allowed to restart', async () => {
+    it('a container cannot migrate online, and needs permission to restart', async () => {
       await cluster.make(['n1 lxc', {vmid: 200}])
       expect(await cluster.outcome('GET /nodes/n1/lxc/200/migrate')).to.equal(
         "501 Method 'GET /nodes/n1/lxc/200/migrate' not implemented",
@@ -226,7 +226,7 @@ describe('moving guests in a cluster of three', () => {
       )
     })
 
-    it('is shut down, moved and started by a task of the target', async () => {
+    it('a container is shut down, migrated, and started by a task on the target', async () => {
       await cluster.make(['n1 lxc', {vmid: 200}])
       await start()
       expect(await migrate({target: 'n3', restart: 1})).to.equal('task: OK')
@@ -247,7 +247,7 @@ describe('moving guests in a cluster of three', () => {
       expect(own).to.include({node: 'n1', id: '200', status: 'OK'})
     })
 
-    it('is copied when it stands, restart or not', async () => {
+    it('a stopped container is copied, with or without restart', async () => {
       await cluster.make(['n1 lxc', {vmid: 200, rootfs: 'local:1'}])
       expect(await migrate({target: 'n3', restart: 1})).to.equal('task: OK')
       inOrder(
@@ -274,7 +274,7 @@ describe('moving guests in a cluster of three', () => {
       expect((await cluster.call('GET /nodes/n3/lxc/200/config')).rootfs).to.match(/^local:200\//)
     })
 
-    it('leaves no directory of the host behind that is not said to be shared', async () => {
+    it('a container with an unshared bind mount does not migrate', async () => {
       await cluster.make(['n1 lxc', {vmid: 200, mp0: '/mnt/shared,mp=/data'}])
       expect(await migrate({target: 'n3'})).to.equal('task: migration aborted')
       expect(plain(cluster)[0]).to.contain("cannot migrate local bind mount point 'mp0'")
@@ -321,7 +321,7 @@ describe('moving guests in a cluster of three', () => {
     const dump = (node: string, params: Record<string, number | string>) =>
       cluster.outcome(`POST /nodes/${node}/vzdump`, {storage: 'shared', ...params})
 
-    it('is made on the node of the guest alone', async () => {
+    it("a backup runs only on the guest's node", async () => {
       await cluster.make(['n3 qemu', {vmid: 101, scsi0: 'shared:1'}], ['n1 qemu', {vmid: 100}])
       expect(await dump('n1', {vmid: 101})).to.equal('200 "OK"')
       expect(await dump('n3', {vmid: '101,999,100', compress: 'zstd'})).to.equal('task: job errors')
@@ -337,7 +337,7 @@ describe('moving guests in a cluster of three', () => {
       )
     })
 
-    it('may be planned for nodes and storages that do not fit', async () => {
+    it('a backup job may name nodes and storages that do not match', async () => {
       const job = {schedule: 'mon 03:00', all: 1}
       expect(await cluster.outcome('POST /cluster/backup', {...job, storage: 'shared', node: 'n9'})).to.equal(
         '200 null',
@@ -347,7 +347,7 @@ describe('moving guests in a cluster of three', () => {
       )
     })
 
-    it('is no replication: that wants volumes which can be sent', async () => {
+    it('replication needs volumes that can be sent', async () => {
       await cluster.make(
         ['n3 qemu', {vmid: 101, scsi0: 'shared:1'}],
         ['n3 qemu', {vmid: 123, scsi0: 'local:1,format=qcow2'}],

@@ -95,7 +95,7 @@ describe('consoles', () => {
 
   afterEach(() => api.close())
 
-  it('of a container log in, echo, know their size and start over after exit', async () => {
+  it('a container console logs in, echoes, tracks its size and restarts after exit', async () => {
     const path = '/nodes/pve1/lxc/200'
     const opened = await open(path)
     expect(opened.upid).to.match(/^UPID:pve1:.*:vncproxy:200:root@pam:$/)
@@ -127,7 +127,7 @@ describe('consoles', () => {
     expect(await status(opened)).to.equal('OK')
   })
 
-  it('of a container are the same ones when somebody comes back', async () => {
+  it('a container console reattaches to the same session', async () => {
     const path = '/nodes/pve1/lxc/200'
     const first = await connect(path, await open(path))
     await logIn(first)
@@ -138,7 +138,7 @@ describe('consoles', () => {
     await second.sees('whoami\r\nroot\r\n')
   })
 
-  it('of a guest on another node go there', async () => {
+  it('a console reaches a guest on another node', async () => {
     const path = '/nodes/pve2/lxc/201'
     const opened = await open(path)
     expect(opened.upid).to.match(/^UPID:pve1:/)
@@ -146,7 +146,7 @@ describe('consoles', () => {
     await viewer.sees('proxy login: ')
   })
 
-  it('end when the guest stops', async () => {
+  it('a console ends when the guest stops', async () => {
     const path = '/nodes/pve1/lxc/200'
     const opened = await open(path)
     const viewer = await connect(path, opened)
@@ -159,7 +159,7 @@ describe('consoles', () => {
     await again.until(() => again.ended)
   })
 
-  it('end when their task is stopped or the node dies', async () => {
+  it('a console ends when its task is stopped or the node dies', async () => {
     const path = '/nodes/pve1/lxc/200'
     const stopped = await open(path)
     const viewer = await connect(path, stopped)
@@ -173,7 +173,7 @@ describe('consoles', () => {
     expect(api.world.consoles.ports.connect('pve1', Number(opened.port))).to.equal(undefined)
   })
 
-  describe('of a VM', () => {
+  describe('VM consoles', () => {
     const path = '/nodes/pve1/qemu/100'
     const configure = (config: object): void => {
       const guest = api.world.store.of('guests').get(100)!
@@ -181,7 +181,7 @@ describe('consoles', () => {
       api.world.store.of('guests').update(100, {config: changed, run: {...guest.run!, config: changed}})
     }
 
-    it('say what they lack', async () => {
+    it('a VM console reports what it lacks', async () => {
       const cases: [object, object, string][] = [
         [{}, {}, 'unable to find a serial interface'],
         [{serial0: '/dev/ttyS0'}, {}, 'unable to find a serial interface'],
@@ -199,7 +199,7 @@ describe('consoles', () => {
       }
     })
 
-    it('are serial lines: silent until a key is pressed, and without a size', async () => {
+    it('a serial console is silent until a key is pressed, and has no size', async () => {
       configure({serial0: 'socket'})
       const viewer = await connect(path, await open(path))
       await viewer.sees('OKstarting serial terminal on interface serial0\r\n')
@@ -211,8 +211,8 @@ describe('consoles', () => {
     })
   })
 
-  describe('of a node', () => {
-    it('let root in at once, and end with the shell', async () => {
+  describe('node consoles', () => {
+    it('a node console logs root in at once, and ends with the shell', async () => {
       const opened = await open('/nodes/pve1')
       expect(opened.upid).to.contain(':vncshell::root@pam:')
       const viewer = await connect('/nodes/pve1', opened)
@@ -223,7 +223,7 @@ describe('consoles', () => {
       expect(await status(opened)).to.equal('OK')
     })
 
-    it('ask everybody else, run on the node named, and want no tokens', async () => {
+    it('a node console prompts other users, runs on the named node, and refuses tokens', async () => {
       api.close()
       api = openApiWorld('demo', {user: 'automation@pve', via: 'pve1'})
       const viewer = await connect('/nodes/pve3', await open('/nodes/pve3'))
@@ -239,7 +239,7 @@ describe('consoles', () => {
   describe('tickets', () => {
     const path = '/nodes/pve1/lxc/200'
 
-    it('are for one path, one user and 40 seconds', async () => {
+    it('a console ticket is valid for one path, one user and 40 seconds', async () => {
       const {port, ticket: vncticket} = await open(path)
       const refused = '401 permission denied - invalid PVEVNC ticket'
       expect(await api.call('GET', `${path}/vncwebsocket`, {port, vncticket})).to.deep.equal({port})
@@ -254,7 +254,7 @@ describe('consoles', () => {
       )
     })
 
-    it('that are wrong end the console without a word', async () => {
+    it('an invalid ticket ends the console silently', async () => {
       const opened = await open(path)
       const viewer = await connect(path, opened, `root@pam:${opened.ticket}A\n`)
       await viewer.until(() => viewer.ended)
@@ -269,7 +269,7 @@ describe('consoles', () => {
       ['8.4', ''],
       ['9.2', 'OK'],
     ] as const) {
-      it(`of a token are ${shown === '' ? 'not good enough' : 'good'} for ${version}`, async () => {
+      it(`a token's console ticket is ${shown === '' ? 'refused' : 'accepted'} on ${version}`, async () => {
         api.close()
         api = openApiWorld('demo', {user: 'automation@pve!homelab', via: 'pve1', version})
         const opened = await open(path)
@@ -288,7 +288,7 @@ describe('consoles', () => {
     }
   })
 
-  it('nobody connects to fail', async () => {
+  it('a console fails if nobody connects', async () => {
     const opened = await open('/nodes/pve1/lxc/200')
     const screen: Opened = await api.call('POST', '/nodes/pve1/lxc/200/vncproxy')
     expect([opened.port, screen.port]).to.deep.equal(['5900', '5901'])
@@ -300,7 +300,7 @@ describe('consoles', () => {
 })
 
 describe('messages of a terminal', () => {
-  it('are found wherever the stream of bytes was cut', () => {
+  it('terminal messages are parsed wherever the byte stream is split', () => {
     const bytes = Buffer.from('20:6:ä:b1:21:80:24:x0:3:\r2:1:0:5:0:1:x')
     for (let cut = 0; cut <= bytes.length; cut++) {
       const reader = new TermMessages()
@@ -314,7 +314,7 @@ describe('messages of a terminal', () => {
 })
 
 describe('the line discipline of a terminal', () => {
-  it('edits lines, and keeps a few screens for whoever comes late', async () => {
+  it('the terminal edits lines, and keeps scrollback for later connections', async () => {
     const tty = new Tty({columns: 80, rows: 24}, true)
     tty.write('x'.repeat(5000))
     tty.write('end')

@@ -58,7 +58,7 @@ describe('simulator faults', () => {
       expect(pathPattern(pattern)(path), `${pattern} ${path}`).to.equal(expected)
   })
 
-  it('hits the nth requests that match, so many times', async () => {
+  it('a fault hits the nth matching request, the given number of times', async () => {
     const {faults} = start()
     await faults.add({kind: 'drop', path: '/nodes/*/status', node: 'pve1', method: 'get', nth: 2, times: 2})
     const hits = ['/version', '/nodes/a/status', '/nodes/b/status', '/nodes/c/status', '/nodes/d/status'].map(
@@ -71,7 +71,7 @@ describe('simulator faults', () => {
     expect(faults.list()[0]).to.include({id: 'f1', state: 'spent', matched: 3, hits: 2})
   })
 
-  it('goes on hitting until it is cleared when that is asked for', async () => {
+  it('a permanent fault applies until it is cleared', async () => {
     const {faults} = start()
     await faults.add({kind: 'fail', times: 'always'})
     for (let i = 0; i < 5; i++) expect(faults.interrupt(get('/version'))?.answer?.status).to.equal(500)
@@ -80,7 +80,7 @@ describe('simulator faults', () => {
     expect(await refusal(faults.clear('f1'))).to.equal('not-found')
   })
 
-  it('hits each so many-th, from there on or so many times', async () => {
+  it('a periodic fault hits every nth request, indefinitely or a given number of times', async () => {
     const {faults} = start()
     const hits = (count: number) =>
       Array.from({length: count}, (_, index) => index + 1).filter(() => faults.interrupt(get('/version')) !== undefined)
@@ -185,7 +185,7 @@ describe('simulator faults', () => {
     expect(faults.list()).to.deep.equal([])
   })
 
-  it('knows what an agent can refuse, and who has one', async () => {
+  it('an agent fault needs a valid command and a guest with an agent', async () => {
     const {faults, world} = start()
     const container = [...world.store.of('guests').values()].find(({type}) => type === 'lxc')!
     const refuse = (vmid: number, command: string) => refusal(faults.add({kind: 'agent-refusal', vmid, command}))
@@ -210,7 +210,7 @@ describe('simulator faults', () => {
     expect(await refusal(faults.add({kind: 'storage-full', storage: 'nope'}))).to.equal('not-found')
   })
 
-  it('takes nodes away and gives them back', async () => {
+  it('a fault takes nodes offline, and brings them back', async () => {
     const {faults, world} = start()
     await faults.add({kind: 'node-offline', node: 'pve2'})
     expect(world.node('pve2').power).to.equal('off')
@@ -241,7 +241,7 @@ describe('simulator faults', () => {
     expect(quorate()).to.deep.equal([true, true, true])
   })
 
-  it('takes at a command line what a kind of fault needs, and nothing else', () => {
+  it('each fault kind accepts exactly its own flags', () => {
     const said = faultSpec('delay', {seconds: 2, path: '/version', times: 'always', text: undefined})
     expect(said._unsafeUnwrap()).to.deep.equal({kind: 'delay', seconds: 2, path: '/version', times: 'always'})
     expect(faultSpec('delay', {})._unsafeUnwrapErr()).to.include({kind: 'usage', message: 'delay needs --seconds'})

@@ -13,7 +13,7 @@ describe('the simulated firewall', () => {
   afterEach(() => api.close())
   const list = async (path = RULES): Promise<readonly Answer[]> => (await api.call('GET', path)) as readonly Answer[]
 
-  it('puts a new rule first, switched off, wherever it was wanted', async () => {
+  it('a new rule is inserted first and disabled, whatever position was requested', async () => {
     await api.call('POST', RULES, {type: 'in', action: 'ACCEPT', comment: 'a', enable: 1})
     await api.call('POST', RULES, {type: 'in', action: 'DROP', comment: 'b', pos: 1})
     expect((await list()).map(({pos, comment, enable}) => [pos, comment, enable])).to.deep.equal([
@@ -29,7 +29,7 @@ describe('the simulated firewall', () => {
     expect(movedRules(['a', 'b', 'c'], 2, 0)).to.deep.equal(['c', 'a', 'b'])
   })
 
-  it('refuses changes against another state of the list', async () => {
+  it('a change with a stale digest is refused', async () => {
     await api.call('POST', RULES, {type: 'in', action: 'ACCEPT'})
     const {digest} = (await list())[0] as {digest: string}
     await api.call('PUT', `${RULES}/0`, {comment: 'x', digest})

@@ -22,7 +22,7 @@ describe('the guest agent of the simulator', () => {
     (await api.call('POST', `${at}/exec`, {command: command as never})).pid
   const status = (pid: number) => api.call('GET', `${at}/exec-status`, {pid})
 
-  it('tells the end of a program once', async () => {
+  it('the agent reports the exit of a program once', async () => {
     program({exec: {'grep x': {exitcode: 1, 'err-data': 'nothing\n'}}})
     const pid = await exec('grep', 'x')
     expect(await status(pid)).to.deep.equal({exited: 1, exitcode: 1, 'err-data': 'nothing\n', 'err-truncated': 0})
@@ -80,7 +80,7 @@ describe('the guest agent of the simulator', () => {
     expect(await api.failure('POST', `${at}/file-write`, {file: '/tmp/x', content: '€'})).to.contain('Wide character')
   })
 
-  it('writes base64 as it is meant', async () => {
+  it('the agent decodes base64 when writing a file', async () => {
     await api.call('POST', `${at}/file-write`, {file: '/tmp/x', content: '4oKs', encode: 0})
     expect((await api.call('GET', `${at}/file-read`, {file: '/tmp/x'})).content).to.equal('\u00E2\u0082\u00AC')
   })

@@ -7,7 +7,7 @@ interface Point {
   readonly cpu?: number
 }
 
-describe('the figures of guests over time', () => {
+describe('guest statistics over time', () => {
   let api: ApiWorld
 
   beforeEach(() => {
@@ -22,13 +22,13 @@ describe('the figures of guests over time', () => {
     return points.filter(({cpu}) => cpu !== undefined).length
   }
 
-  it('are told by every node, wherever the guest is', async () => {
+  it('every node returns the statistics of any guest', async () => {
     expect(await measured('/nodes/pve1/qemu/100')).to.equal(70)
     expect(await measured('/nodes/pve2/qemu/101')).to.equal(70)
     expect(await measured('/nodes/pve2/lxc/201')).to.equal(70)
   })
 
-  it('have gaps for what was not running, and under a node where the guest is not', async () => {
+  it('statistics have gaps while a guest was stopped or on another node', async () => {
     expect(await measured('/nodes/pve2/qemu/103')).to.equal(0)
     expect(await measured('/nodes/pve1/qemu/101')).to.equal(0)
   })

@@ -6,8 +6,8 @@ import {live, operations} from '../../helpers/random-operations.js'
 
 const schema = loadSchema('8.4')
 
-describe('the simulated cluster, whatever happens to it', () => {
-  it('has each VMID once, each volume in one hand, no negative space, no ghost tasks and no unexplained locks', async () => {
+describe('invariants of the simulated cluster', () => {
+  it('VMIDs are unique, each volume has one owner, space is never negative, and no task or lock is orphaned', async () => {
     await fc.assert(
       fc.asyncProperty(operations, async (history) => {
         expect(await live(schema, history)).to.deep.equal([])

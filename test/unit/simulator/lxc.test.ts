@@ -23,7 +23,7 @@ describe('simulated containers', () => {
       api = openApiWorld('recorded')
     })
 
-    it('leaves neither a container nor a volume of a creation that failed', async () => {
+    it('a failed creation leaves neither a container nor a volume', async () => {
       const volumes = api.world.store.of('volumes').size
 
       const status = await create(200, {ostemplate: 'local:vztmpl/broken-1.0_amd64.tar.gz', mp0: 'btr:1,mp=/data'})
@@ -33,7 +33,7 @@ describe('simulated containers', () => {
       expect(api.world.store.of('volumes').size).to.equal(volumes)
     })
 
-    it('refuses what only root himself may, and storages that hold no containers', async () => {
+    it('refuses root-only settings, and storages that hold no containers', async () => {
       const refused = (params: Readonly<Record<string, number | string>>) =>
         api.failure('POST', '/nodes/pve1/lxc', {
           vmid: 200,
@@ -103,7 +103,7 @@ describe('simulated containers', () => {
       expect(config).not.to.have.property('mp0')
     })
 
-    it('ends a shutdown nobody obeys with its text, and obeys force', async () => {
+    it('an ignored shutdown fails with its message, and a forced one works', async () => {
       await create(200, {start: 1})
       api.world.store.of('guests').update(200, {behaviour: {}})
 
@@ -114,7 +114,7 @@ describe('simulated containers', () => {
       expect(await api.call('GET', '/nodes/pve1/lxc/200/status/current')).to.include({status: 'stopped'})
     })
 
-    it('takes a container out of everything that names it', async () => {
+    it('a purge removes every reference to a container', async () => {
       await create(200, {start: 1})
       api.world.store.of('haResources').put('ct:200', {sid: 'ct:200', type: 'ct', state: 'ignored'})
 

@@ -17,7 +17,7 @@ describe('the network of a simulated node', () => {
   const names = async (): Promise<readonly string[]> =>
     ((await api.call('GET', NETWORK)) as readonly Answer[]).map(({iface}) => String(iface)).sort()
 
-  it('keeps changes apart until they are applied', async () => {
+  it('network changes stay pending until they are applied', async () => {
     await api.call('POST', NETWORK, {iface: 'vmbr1', type: 'bridge', cidr: '10.7.0.1/24', autostart: 1})
     expect(await names()).to.deep.equal(['eth0', 'vmbr0', 'vmbr1'])
     expect((await api.call('GET', `${NETWORK}/vmbr1`)).active).to.equal(undefined)
@@ -25,7 +25,7 @@ describe('the network of a simulated node', () => {
     expect(await api.call('GET', `${NETWORK}/vmbr1`)).to.deep.include({active: 1, address: '10.7.0.1', netmask: '24'})
   })
 
-  it('forgets what is reverted, removals too', async () => {
+  it('a revert discards pending changes, including removals', async () => {
     await api.call('POST', NETWORK, {iface: 'vmbr1', type: 'bridge'})
     await api.call('DELETE', `${NETWORK}/vmbr0`)
     expect(await names()).to.deep.equal(['eth0', 'vmbr1'])
@@ -48,7 +48,7 @@ describe('the network of a simulated node', () => {
     expect(answer).to.have.property('changes').that.includes('+\tbridge-ports eth0\n').and.includes('+#uplink\n')
   })
 
-  it('refuses what refers to nothing, and a second gateway', async () => {
+  it('refuses unknown references, and a second gateway', async () => {
     expect(await api.failure('POST', NETWORK, {iface: 'bond0', type: 'bond', slaves: 'eth7'})).to.equal(
       "500 bond 'bond0' - unable to find slave 'eth7'",
     )
@@ -85,7 +85,7 @@ describe('the software defined network of a simulated cluster', () => {
   })
   afterEach(() => api.close())
 
-  it('takes effect when it is applied', async () => {
+  it('an SDN change takes effect when it is applied', async () => {
     const bridges = async (): Promise<readonly string[]> =>
       ((await api.call('GET', NETWORK, {type: 'any_bridge'})) as readonly Answer[]).map(({iface}) => String(iface))
     expect((await api.call('GET', '/cluster/sdn/vnets', {pending: 1}))[0]).to.deep.include({vnet: 'v1', state: 'new'})
@@ -124,7 +124,7 @@ describe('the software defined network of a simulated cluster', () => {
     ).to.include('10.9.0.1 is not in subnet 10.6.0.0/24')
   })
 
-  it('asks of each zone what its type needs', async () => {
+  it('each SDN zone needs the settings of its type', async () => {
     expect(await api.failure('POST', '/cluster/sdn/zones', {zone: 'z2', type: 'vlan'})).to.equal(
       "500 missing value for required option 'bridge'",
     )
@@ -137,7 +137,7 @@ describe('the software defined network of a simulated cluster', () => {
 })
 
 describe('a locked software defined network (9.x)', () => {
-  it('changes only for who holds the token, and rolls back', async () => {
+  it('a locked SDN changes only with the lock token, and can roll back', async () => {
     const api = openApiWorld('recorded', {version: '9.2'})
     const token = String(await api.call('POST', '/cluster/sdn/lock'))
     const zone = {zone: 'z1', type: 'simple'}

@@ -52,7 +52,7 @@ describe('a simulated node', () => {
     expect(api.log()).to.deep.equal(['VM 903 not running, skipping suspension', 'TASK OK'])
   })
 
-  it('starts them in this order when it has booted after a failure', async () => {
+  it('guests start in order after a node boots from a failure', async () => {
     const {clock, store, tasks} = api.world
     startGuestsAtBoot(api.world)
     for (const [vmid, startup] of [
@@ -105,7 +105,7 @@ describe('a simulated node', () => {
     expect(await state()).to.equal('running')
   })
 
-  it('answers several calls in one to root alone', async () => {
+  it('only root may batch several calls', async () => {
     const commands = JSON.stringify([
       {method: 'GET', path: 'version'},
       {method: 'GET', path: 'nodes/n1/qemu/7777/config', args: {x: 1}},
@@ -120,7 +120,7 @@ describe('a simulated node', () => {
 })
 
 describe('figures of a simulated node', () => {
-  it('have as many points as the release keeps', async () => {
+  it('node statistics have as many points as the release keeps', async () => {
     for (const [version, points] of [
       ['8.4', 70],
       ['9.2', 1440],

@@ -39,7 +39,7 @@ function answer(method: string, template: string, world: World): string {
 }
 
 describe('permissions of a request', () => {
-  it('are not asked of root@pam, but of its tokens', () => {
+  it('permissions are not checked for root@pam, but are for its tokens', () => {
     const params = {node: 'pve1', vmid: '100'}
     expect(answer('GET', '/nodes/{node}/qemu/{vmid}/config', {authuser: 'root@pam', params})).to.equal('granted')
     expect(answer('GET', '/nodes/{node}/qemu/{vmid}/config', {authuser: 'root@pam!t1', params})).to.equal(
@@ -51,7 +51,7 @@ describe('permissions of a request', () => {
     expect(answer('POST', '/nodes/{node}/execute', {authuser: 'root@pam', params})).to.equal('granted')
   })
 
-  it('need a user, except where the world is let in', () => {
+  it('a request needs a user, except on public endpoints', () => {
     const nobody = {...context({}), authuser: undefined}
     expect(evaluatePermission({user: 'all'}, nobody)).to.deep.equal({
       ok: false,
@@ -62,7 +62,7 @@ describe('permissions of a request', () => {
     expect(answer('GET', '/version', {})).to.equal('granted')
   })
 
-  it('name the first privilege that is missing, or all alternatives', () => {
+  it('a refusal names the first missing privilege, or all alternatives', () => {
     const params = {node: 'pve1', storage: 'local', url: 'http://example.org/a.iso'}
     expect(answer('GET', '/nodes/{node}/storage/{storage}/status', {params})).to.equal(
       '403 Permission check failed (/storage/local, Datastore.Audit|Datastore.AllocateSpace)',
@@ -87,7 +87,7 @@ describe('permissions of a request', () => {
     ).to.equal('granted')
   })
 
-  it('use raw parameters in paths', () => {
+  it('permission paths use the raw parameters', () => {
     expect(answer('GET', '/nodes/{node}/status', {params: {node: 'bad_node!'}})).to.equal(
       '403 Permission check failed (, Sys.Audit)',
     )
@@ -100,7 +100,7 @@ describe('permissions of a request', () => {
     )
   })
 
-  it('of a clone accept the pool instead of the new guest, when a pool is given', () => {
+  it('a clone accepts permissions on the pool instead of the new guest', () => {
     const acl = {'/vms/100': ['VM.Clone'], '/pool/lab': ['VM.Allocate']}
     const params = {node: 'pve1', vmid: '100', newid: '101'}
     const clone = '/nodes/{node}/qemu/{vmid}/clone'
@@ -110,7 +110,7 @@ describe('permissions of a request', () => {
     expect(answer('POST', clone, {params, acl: {...acl, '/vms/101': ['VM.Allocate']}})).to.equal('granted')
   })
 
-  it('to change an ACL may come from the allocation privilege of what it is about', () => {
+  it('changing an ACL is allowed by the allocation privilege of its object', () => {
     const acl = {'/vms/100': ['VM.Allocate'], '/storage/local': ['VM.Allocate']}
     expect(answer('PUT', '/access/acl', {params: {path: '/vms//100/'}, acl})).to.equal('granted')
     expect(answer('PUT', '/access/acl', {params: {path: '/storage/local'}, acl})).to.equal(
@@ -126,14 +126,14 @@ describe('permissions of a request', () => {
     const ofLab = {'/access/groups/lab': ['User.Modify'], '/access/realm/pve': ['Realm.AllocateUser']}
     const token = '/access/users/{userid}/token/{tokenid}'
 
-    it('let everybody manage the own account, but not through a token', () => {
+    it('users may manage their own account, but not through a token', () => {
       expect(answer('GET', token, {params: {userid: 'joe@pve'}, users})).to.equal('granted')
       expect(answer('GET', token, {authuser: 'joe@pve!ci', params: {userid: 'joe@pve'}, users})).to.equal(
         '403 Permission check failed',
       )
     })
 
-    it('let those manage a user who may manage one of its groups', () => {
+    it('a user can be managed by anyone who manages one of its groups', () => {
       expect(answer('GET', token, {params: {userid: 'amy@pve'}, users, acl: ofLab})).to.equal('granted')
       expect(answer('GET', token, {params: {userid: 'bob@pve'}, users, acl: ofLab})).to.equal(
         '403 Permission check failed',
@@ -143,7 +143,7 @@ describe('permissions of a request', () => {
       )
     })
 
-    it('say nothing about users that do not exist, where another branch could grant', () => {
+    it('a refusal does not reveal a missing user if another branch could grant access', () => {
       expect(answer('POST', token, {authuser: 'root@pam!t1', params: {userid: 'ghost@pve'}, users})).to.equal(
         '403 Permission check failed',
       )
@@ -152,7 +152,7 @@ describe('permissions of a request', () => {
       )
     })
 
-    it('of a new user are for its realm, and for each of its groups', () => {
+    it('creating a user needs permissions on its realm and each of its groups', () => {
       const create = (params: Record<string, string>, acl: Record<string, string[]>): string =>
         answer('POST', '/access/users', {params, users, acl})
       expect(create({userid: 'new@pve'}, {})).to.equal(
@@ -166,7 +166,7 @@ describe('permissions of a request', () => {
       expect(create({userid: 'x'}, ofLab)).to.equal("500 user name 'x' is too short")
     })
 
-    it('to set a password speak of what the last branch lacked', () => {
+    it('a refused password change names what the last branch lacked', () => {
       expect(answer('PUT', '/access/password', {params: {userid: 'amy@pve'}, users})).to.equal(
         '403 Permission check failed (/access/realm/pve, Realm.AllocateUser)',
       )
@@ -174,7 +174,7 @@ describe('permissions of a request', () => {
     })
   })
 
-  it('have only expressions that are understood, in every version', () => {
+  it('every permission expression of every version is understood', () => {
     for (const version of ['7.4', '8.4', '9.2'] as const) {
       for (const {permissions, method, template} of loadSchema(version).methods()) {
         const params = {userid: 'joe@pve', path: '/'}
@@ -186,7 +186,7 @@ describe('permissions of a request', () => {
 })
 
 describe('normalizeAclPath', () => {
-  it('cleans slashes and refuses what is in no path', () => {
+  it('normalizes slashes, and refuses invalid path characters', () => {
     expect(normalizeAclPath('vms//100/')).to.equal('/vms/100')
     expect(normalizeAclPath('/')).to.equal('/')
     expect(normalizeAclPath('//')).to.equal('/')

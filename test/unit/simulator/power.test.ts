@@ -6,7 +6,7 @@ import {type Cluster, openCluster, type Params} from '../../helpers/cluster-worl
 const VM = 'qemu/100'
 const CONTAINER = 'lxc/200'
 
-describe('a simulated shutdown nobody obeys', () => {
+describe('a simulated shutdown that the guest ignores', () => {
   let cluster: Cluster
   beforeEach(async () => {
     cluster = openCluster()
@@ -27,7 +27,7 @@ describe('a simulated shutdown nobody obeys', () => {
     return upid
   }
 
-  it('keeps everybody else from changing the guest, each for ten seconds', async () => {
+  it('a pending shutdown blocks other changes for ten seconds each', async () => {
     const CHANGES: readonly (readonly [guest: string, request: string, params: Params, outcome: string])[] = [
       [VM, 'PUT config', {name: 'a'}, '500 '],
       [VM, 'POST config', {name: 'a'}, '500 '],
@@ -62,7 +62,7 @@ describe('a simulated shutdown nobody obeys', () => {
     [VM, 'qmshutdown'],
     [CONTAINER, 'vzshutdown'],
   ] as const) {
-    it(`is ended by a stop that overrules it: ${kind}`, async () => {
+    it(`an overruling stop ends a shutdown: ${kind}`, async () => {
       const waiting = await shutdown(guest)
       expect(await act('POST status/stop', guest, {'overrule-shutdown': 1})).to.equal('task: OK')
       expect(cluster.log()).to.include(`overruled ${kind} tasks: ${waiting}`)
@@ -71,7 +71,7 @@ describe('a simulated shutdown nobody obeys', () => {
     })
   }
 
-  it('goes on when somebody overrules it who may not end the task', async () => {
+  it('a shutdown continues if the overruling user may not stop its task', async () => {
     await cluster.outcome('POST /access/users', {userid: 'ops@pve'})
     await cluster.outcome('PUT /access/acl', {path: '/vms', users: 'ops@pve', roles: 'PVEVMAdmin'})
     const waiting = await shutdown(VM)
@@ -86,7 +86,7 @@ describe('a simulated shutdown nobody obeys', () => {
     expect(cluster.world.tasks.get(own)?.status).to.equal('received interrupt')
   })
 
-  it('is not overruled under HA', async () => {
+  it('a shutdown cannot be overruled under HA', async () => {
     for (const [sid, guest] of [
       ['vm:100', VM],
       ['ct:200', CONTAINER],
@@ -99,7 +99,7 @@ describe('a simulated shutdown nobody obeys', () => {
   })
 })
 
-it('a paused VM of the simulator runs already for who starts it, and goes on when it is resumed', async () => {
+it('starting a paused VM reports that it is running, and resume continues it', async () => {
   const api = openApiWorld('demo')
   const act = (action: string) => api.task('POST', `/nodes/pve1/qemu/100/status/${action}`)
   const state = async () => (await api.call('GET', '/nodes/pve1/qemu/100/status/current')).qmpstatus

@@ -20,11 +20,11 @@ describe('retention of backups', () => {
     '2026-11-19T02:00:00',
   )
 
-  it('keeps the newest', () => {
+  it('retention keeps the newest backup', () => {
     expect(kept(week, 'keep-last=2')).to.deep.equal(['2026-11-18T14:00:00', '2026-11-19T02:00:00'])
   })
 
-  it('counts two of the same second as one', () => {
+  it('two backups from the same second count as one', () => {
     const [old, ...twins] = backups('2026-11-16T02:00:00', '2026-11-17T02:00:00', '2026-11-17T02:00:00')
     const candidates = [old!, ...twins.map((twin, index) => ({...twin, volid: `twin ${index}`}))]
     expect(kept(candidates, 'keep-last=2')).to.deep.equal(['2026-11-16T02:00:00', 'twin 0'])

@@ -28,7 +28,7 @@ describe('simulated virtual machines', () => {
       api = openApiWorld('recorded')
     })
 
-    it('leaves neither a VM nor a volume of a creation that failed', async () => {
+    it('a failed creation leaves neither a VM nor a volume', async () => {
       const before = volids()
 
       const status = await create(100, {scsi1: 'local:100/vm-100-disk-7.qcow2'})
@@ -38,7 +38,7 @@ describe('simulated virtual machines', () => {
       expect(volids()).to.deep.equal(before)
     })
 
-    it('says what a storage without space says, and takes nothing of it', async () => {
+    it('a full storage returns its real error, and allocates nothing', async () => {
       const status = await create(100, {scsi0: 'btr:1', scsi1: 'local:1000,format=raw', scsi2: 'local2:1'})
       expect(status).to.equal('OK')
 
@@ -57,7 +57,7 @@ describe('simulated virtual machines', () => {
       expect(api.world.store.of('guests').has(101)).to.equal(false)
     })
 
-    it('refuses ISO images that are not said to be discs, and imports written wrongly', async () => {
+    it('refuses ISO images without media=cdrom, and malformed imports', async () => {
       const refused = (params: Params) => api.failure('POST', '/nodes/pve1/qemu', {vmid: 100, ...params})
 
       expect(await refused({ide2: 'local:iso/x.iso'})).to.equal(
@@ -159,7 +159,7 @@ describe('simulated virtual machines', () => {
       )
     })
 
-    it('grows a tree of snapshots and goes back in it', async () => {
+    it('snapshots form a tree, and can be rolled back', async () => {
       await create(100, {description: 'as it was'})
       const snapshot = (snapname: string, params: Params = {}) =>
         api.task('POST', '/nodes/pve1/qemu/100/snapshot', {snapname, ...params})
@@ -239,7 +239,7 @@ describe('simulated virtual machines', () => {
       expect(volids().filter((volid) => volid.includes('suspend'))).to.deep.equal([])
     })
 
-    it('waits for a guest that ignores the power button, and pulls the plug when told to', async () => {
+    it('a shutdown waits for a guest that ignores it, and stops it by force on request', async () => {
       await create(100)
       await power(100, 'start')
 
@@ -276,7 +276,7 @@ describe('simulated virtual machines', () => {
       expect(await config(100)).not.to.have.property('scsi1')
     })
 
-    it('tells an agent that is missing from one that is not there, and answers as programmed', async () => {
+    it('distinguishes an unconfigured agent from one that is not running, and returns programmed responses', async () => {
       await create(100)
       const ping = () => api.failure('POST', '/nodes/pve1/qemu/100/agent/ping')
 
@@ -302,7 +302,7 @@ describe('simulated virtual machines', () => {
       })
     })
 
-    it('takes a VM out of everything that knows it when it is purged', async () => {
+    it('a purge removes every reference to a VM', async () => {
       await create(100, {})
       api.world.store.of('haResources').put('vm:100', {state: 'ignored'})
       api.world.store.of('backupJobs').put('nightly', {vmid: '100,101'})

@@ -44,7 +44,7 @@ describe('restoring a simulated guest beside the original', () => {
     })
 
     for (const unique of [0, 1])
-      it(`keeps what the request says and takes the rest from the backup: unique=${unique}`, async () => {
+      it(`a restore keeps the requested settings and takes the rest from the backup: unique=${unique}`, async () => {
         const original = await config('qemu', 100)
         const copy = await restore(101, {unique, net0: 'virtio,bridge=vmbr0,link_down=1'})
         expect(copy).to.include({name: 'copy', memory: '64', onboot: 0, tags: 'drill', description: 'hello'})
@@ -134,7 +134,7 @@ describe('restoring a simulated guest beside the original', () => {
       expect(copy['net1']).to.equal((await config('lxc', 200))['net1'])
     })
 
-    it('has nothing but a root file system when the request names one, which needs room for all that was saved', async () => {
+    it('a restore with rootfs has only that volume, which must hold all saved data', async () => {
       expect(await restore(201, {rootfs: 'local:2'})).to.not.have.any.keys('mp0', 'mp1')
       const ofVolume = api.world.store.of('volumes').get('pve1/local:200/vm-200-disk-1.raw')!
       api.world.store.of('volumes').update('pve1/local:200/vm-200-disk-1.raw', {used: ofVolume.size})
@@ -147,14 +147,14 @@ describe('restoring a simulated guest beside the original', () => {
       await restore(202, {rootfs: 'local:2'})
     })
 
-    it('gets directories of the host from root alone', async () => {
+    it('only root can restore bind mounts', async () => {
       expect(await api.task('POST', '/nodes/pve1/lxc', desired(201), 'root@pam!t1')).to.equal(
         "unable to restore CT 201 - restoring 'mp0' to bind mount is only possible for root",
       )
       expect(await api.task('POST', '/nodes/pve1/lxc', desired(201, {rootfs: 'local:2'}), 'root@pam!t1')).to.equal('OK')
     })
 
-    it('is on the old network when it is to be unique, whatever the request says of its interfaces', async () => {
+    it('a unique restore keeps the old network, whatever the request sets for its interfaces', async () => {
       const copy = await restore(201, {
         unique: 1,
         net0: 'name=eth0,bridge=vmbr0,link_down=1',

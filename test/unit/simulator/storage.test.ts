@@ -30,7 +30,7 @@ describe('simulated storage', () => {
       api = openApiWorld('demo')
     })
 
-    it('names them as their storage does', () => {
+    it('volumes are named as their storage type names them', () => {
       expect(allocate('local-lvm').volid).to.equal('local-lvm:vm-500-disk-0')
       expect(allocate('local-lvm').volid).to.equal('local-lvm:vm-500-disk-1')
       expect(allocate('nas', {format: 'qcow2'}).volid).to.equal('nas:500/vm-500-disk-0.qcow2')
@@ -82,7 +82,7 @@ describe('simulated storage', () => {
       expect(allocate('local-lvm').volid).to.equal('local-lvm:vm-500-disk-1')
     })
 
-    it('takes no more than there is', () => {
+    it('a volume cannot exceed the free space', () => {
       const {avail} = usage(api.world, 'nas', 'pve1')
       const fill = (dataBytes: number) =>
         allocateVolume(api.world, {
@@ -125,7 +125,7 @@ describe('simulated storage', () => {
       api = openApiWorld('recorded')
     })
 
-    it('knows what each type must have, may have, and cannot change', async () => {
+    it('each storage type has required, optional and fixed settings', async () => {
       const create = (params: Readonly<Record<string, string>>) =>
         api.failure('POST', '/storage', {storage: 'new', ...params})
       expect(await create({type: 'nfs', server: 'filer'})).to.equal("500 missing value for required option 'export'")
@@ -146,7 +146,7 @@ describe('simulated storage', () => {
       )
     })
 
-    it('keeps secrets to itself', async () => {
+    it('storage secrets are never returned', async () => {
       await api.call('POST', '/storage', {
         storage: 'pbs',
         type: 'pbs',
@@ -158,7 +158,7 @@ describe('simulated storage', () => {
       expect(JSON.stringify(await api.call('GET', '/storage'))).not.to.contain('very-secret')
     })
 
-    it('refuses a change of what somebody else has changed', async () => {
+    it('a storage change with a stale digest is refused', async () => {
       const {digest} = await api.call('GET', '/storage/local2')
       await api.call('PUT', '/storage/local2', {content: 'iso', digest})
       expect(await api.failure('PUT', '/storage/local2', {content: 'images', digest})).to.match(
@@ -166,7 +166,7 @@ describe('simulated storage', () => {
       )
     })
 
-    it('is not active where a node lacks what it is made of', async () => {
+    it('a storage is inactive on a node that lacks its pool or folder', async () => {
       api.close()
       api = openApiWorld('demo')
       const pool = {type: 'zfspool', pool: 'tank'}
@@ -235,7 +235,7 @@ describe('simulated storage', () => {
       expect(api.log()[0]).to.equal("disk image '/var/lib/vz/images/180/vm-180-disk-0.raw' does not exist")
     })
 
-    it('reaches no network but this machine, and says so', async () => {
+    it('downloads reach only this machine, and report that', async () => {
       const status = await api.task('POST', '/nodes/pve1/storage/local/download-url', {
         content: 'iso',
         filename: 'x.iso',

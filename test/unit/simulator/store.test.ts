@@ -15,7 +15,7 @@ describe('simulator store', () => {
   })
   afterEach(() => rmSync(directory, {recursive: true, force: true, maxRetries: 10}))
 
-  it('has every flushed change after a death without close', () => {
+  it('the store keeps every flushed change after a crash', () => {
     const store = new Store(directory)
     store.of('pools').put('a', pool('a'))
     store.of('pools').put('b', pool('b', [1]))
@@ -34,14 +34,14 @@ describe('simulator store', () => {
     expect(again.of('taskLogs').get('UPID:x')).to.deep.equal(['one', 'two', 'three'])
   })
 
-  it('writes a turn that nobody flushed at its end', async () => {
+  it('the store writes unflushed changes at the end of a turn', async () => {
     const store = new Store(directory)
     store.of('pools').put('a', pool('a'))
     await new Promise(setImmediate)
     expect(new Store(directory).of('pools').has('a')).to.equal(true)
   })
 
-  it('drops a torn last line and goes on behind the last whole one', () => {
+  it('the store drops a torn last line, and continues after the last complete one', () => {
     const store = new Store(directory)
     store.of('pools').put('a', pool('a'))
     store.flush()

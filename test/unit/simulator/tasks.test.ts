@@ -96,7 +96,7 @@ describe('simulator tasks', () => {
     expect(world.tasks.get(upid)).to.include({status: 'received interrupt'})
   })
 
-  it('leaves what a dead node was doing as it was, until it is back', async () => {
+  it('the tasks of a dead node stay unchanged until it returns', async () => {
     const world = newWorld()
     const guests = world.store.of('guests')
     const upid = world.tasks.start(start, async (task) => {

@@ -295,7 +295,7 @@ describe('scanning a destination', () => {
       expect(lab.primary.runs('db')).to.deep.equal(runs)
     })
 
-    it('the name of another computer is truncated, because anyone may have written it', async () => {
+    it('the name of another machine is truncated, because it is untrusted', async () => {
       lab.primary.plant('db', {time: 0, computer: 'x'.repeat(100_000)}, {isAuthentic: false})
       expect((await list())[0]?.from).to.have.length.within(64, 100)
     })

@@ -93,7 +93,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     )
   }
 
-  it('brings back the settings, names what needs a person, and writes nothing the second time', async () => {
+  it('a recovery restores the settings, lists the manual steps, and writes nothing the second time', async () => {
     const guests = [vm(100)]
     const fresh = await rawCluster(target)
     const first = await plan({guests})
@@ -144,7 +144,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect((await plan({guests})).guests[0]?.storages).to.eql({nas: 'local-zfs'})
   })
 
-  it('tells its own earlier restore from another guest with the same VMID', async () => {
+  it('a recovery distinguishes its own earlier restore from another guest with the same VMID', async () => {
     await createVm(100)
     await createVm(101, 999)
     const {guests} = await plan({guests: [vm(100), vm(101), vm(102)]})

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
+import fs from 'node:fs'
 import http from 'node:http'
 import {text} from 'node:stream/consumers'
 
@@ -41,15 +42,15 @@ describe('actions of the dashboard', () => {
       readonly headers: Readonly<Record<string, string>>,
     ) {}
 
-    static async open(...flags: readonly string[]): Promise<Site> {
+    static async open(folder: string, ...flags: readonly string[]): Promise<Site> {
       const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0', ...flags], {
-        env: {...process.env, ...lab.cluster.env, ...lab.guests.env, HOMELAB_CONFIG_DIR: lab.folder.path},
+        env: {...process.env, ...lab.cluster.env, ...lab.guests.env, HOMELAB_CONFIG_DIR: folder},
         stdio: ['ignore', 'pipe', 'inherit'],
       })
       children.push(child)
       const [printed] = (await once(child.stdout!, 'data')) as [Buffer]
       const url = new URL(/http:\S+/.exec(printed.toString())![0])
-      const token = lab.folder.read('state/autopilot/dashboard-token').trim()
+      const token = fs.readFileSync(`${folder}/state/autopilot/dashboard-token`, 'utf8').trim()
       const login = await fetch(new URL(`/?token=${token}`, url), {redirect: 'manual'})
       const Cookie = login.headers.get('set-cookie')!.split(';')[0]!
       const site = new Site(new URL(login.headers.get('location')!, url), {
@@ -96,8 +97,11 @@ describe('actions of the dashboard', () => {
       openedAt: Date.now(),
     })
     database.close()
-    site = await Site.open()
-    readOnly = await Site.open('--read-only')
+    // Each daemon needs its own state folder.
+    const second = `${lab.folder.path}/read-only`
+    for (const name of [file, 'state']) fs.cpSync(`${lab.folder.path}/${name}`, `${second}/${name}`, {recursive: true})
+    site = await Site.open(lab.folder.path)
+    readOnly = await Site.open(second, '--read-only')
   })
   after(async () => {
     for (const child of children) child.kill('SIGKILL')

@@ -35,7 +35,11 @@ const noPlainTable = {
   selector:
     ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration > VariableDeclarator[init.type="ObjectExpression"] > Identifier > TSTypeAnnotation > TSTypeReference[typeName.name="Readonly"] > TSTypeParameterInstantiation > TSTypeReference[typeName.name="Record"][typeArguments.params.0.type="TSStringKeyword"]',
 }
-const house = [noEnum, ...noModuleState, noTimeout, noPlainTable]
+const noLiteralSpread = {
+  message: 'Write the properties out instead of spreading a literal.',
+  selector: 'SpreadElement > :matches(ObjectExpression, ArrayExpression)',
+}
+const house = [noEnum, ...noModuleState, noTimeout, noPlainTable, noLiteralSpread]
 
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])
 const slow = {

@@ -252,6 +252,7 @@ const BROKEN: ReadonlyArray<{
   {what: 'a default export', file: 'src/services/x.ts', code: 'export default class {}', rule: 'no-restricted-syntax'},
   {what: 'an enum', file: 'src/domain/x.ts', code: 'export enum X {A}', rule: 'no-restricted-syntax'},
   {what: 'an enum in a command', file: 'src/commands/x.ts', code: 'export enum X {A}', rule: 'no-restricted-syntax'},
+  {what: 'a literal spread', file: 'src/domain/x.ts', code: 'f({...{a: 1}})', rule: 'no-restricted-syntax'},
   {what: 'a barrel', file: 'src/domain/x.ts', code: "export * from './failure.js';", rule: 'no-restricted-syntax'},
   {what: 'a variable of the module', file: 'src/proxmox/x.ts', code: 'export let x = 1;', rule: 'no-restricted-syntax'},
   {

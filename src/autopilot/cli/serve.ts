@@ -6,6 +6,8 @@ import {Flags, type Interfaces} from '@oclif/core'
 import {CommandError} from '../../cli/command-error.js'
 import {textFlag} from '../../cli/flags.js'
 import {failure} from '../../domain/failure.js'
+import {NO_CHANNEL} from '../settings/notification.js'
+import type {AutopilotSettings} from '../settings/settings.js'
 
 /** Matches `127.0.0.1:8417` and `[::1]:8417`. */
 const ADDRESS = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/
@@ -118,4 +120,9 @@ export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
 export function dashboardAssets(root: string): Readonly<Record<'script' | 'style', string>> {
   const asset = (name: string): string => fs.readFileSync(path.join(root, 'dist/dashboard', name), 'utf8')
   return {script: asset('script.js'), style: asset('style.css')}
+}
+
+/** Returns the warnings about the config file that the daemon prints when it starts. */
+export function startWarnings({channels, warnings}: AutopilotSettings): readonly string[] {
+  return channels.length === 0 ? [NO_CHANNEL, ...warnings] : warnings
 }

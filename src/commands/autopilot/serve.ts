@@ -7,6 +7,7 @@ import {
   dashboardAssets,
   dashboardUrls,
   serveFlags,
+  startWarnings,
   usesTls,
 } from '../../autopilot/cli/serve.js'
 import {dashboardLines} from '../../autopilot/cli/access/login-link.js'
@@ -15,7 +16,6 @@ import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
 import type {KnownGuest} from '../../autopilot/settings/known-guest.js'
-import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
 import type {AutopilotSettings} from '../../autopilot/settings/settings.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
@@ -103,8 +103,7 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${address.urls.join(' ')}`)
     const login = {token, folder, fileWords: this.fileWords, isTerminal: this.runtime.stdout.isTTY}
     for (const line of dashboardLines(address, login, this.runtime.now())) this.line(line)
-    if (autopilot.settings.channels.length === 0) await this.warning(NO_CHANNEL)
-    for (const warning of autopilot.settings.warnings) await this.warning(warning)
+    for (const warning of startWarnings(autopilot.settings)) await this.warning(warning)
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))
     if (this.runtime.stdout.isTTY)

@@ -183,6 +183,7 @@ describe('the documented defaults', () => {
       restore_testing: {schedule: 'daily', notifications: {}},
     },
     monitoring: {},
+    summary: {},
     deploy: {},
     updates: {},
     notifications: [{type: 'plugin', plugin: 'pager'}],

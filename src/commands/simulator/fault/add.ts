@@ -42,10 +42,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
         'Apply the simulated fault to requests with this API path, without /api2/json. In the API path, use * for one path segment and ** for any number of segments.',
       helpValue: 'PATTERN',
     }),
-    node: Flags.string({
-      description: 'Node that the simulated fault applies to.',
-      helpValue: 'NODE',
-    }),
+    node: Flags.string({description: 'Node that the simulated fault applies to.', helpValue: 'NODE'}),
     nth: countFlag({description: 'Trigger the simulated fault first on the Nth matching request or task. Default: 1.'}),
     every: countFlag({
       description: 'Apply the simulated fault to every Nth matching request or task until the fault is cleared.',

@@ -41,16 +41,19 @@ export interface Installation {
   readonly storageVariables?: Readonly<Record<string, string>>
   /** Path of the key that signs file backups. Absent if backups are not signed. */
   readonly keyFile?: string
-  /** Set during a recovery after a break-in, so that scans show only backups made before the break-in. */
+  /** Set during a recovery after a break-in, so that only the backups made before the break-in are listed. */
   readonly cutoff?: Cutoff
   readonly timing: Timing
   readonly signal: AbortSignal
   readonly folderUse: FolderUse
-  /** Collects the recovery bundle for a destination. Absent if no bundles are stored. */
+  /**
+   * Collects the recovery bundle (the configuration needed to rebuild the cluster) to store at a destination. Absent if
+   * no bundles are stored.
+   */
   readonly bundle?: (autopilot: Autopilot, destination: DestinationSettings) => Promise<Result<BundleContent, Failure>>
   /**
-   * Returns a finding for each privilege that a deployed autopilot lacks. Returns undefined if the autopilot is not
-   * deployed or the cluster is unreachable.
+   * Reports each Proxmox privilege that the deployed autopilot needs but lacks. Returns undefined if the autopilot is
+   * not deployed or the cluster is unreachable.
    */
   readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
   /** Opens a new connection to the cluster named in the config file. */

@@ -54,7 +54,8 @@ export function planPathRestore(
     const apply = (): Async<ChosenFile> =>
       safeTry(async function* () {
         const payload = yield* openBackup(autopilot, service, backup)
-        // Extract to a temporary folder first, so that the target appears only after its data has been verified.
+        // Extract to a temporary folder first, so that the restored file appears under its final name only after its
+        // data has been verified.
         const temporary = yield* tryFiles(`write to ${folder}`, () => {
           fs.mkdirSync(folder, {recursive: true})
           return fs.mkdtempSync(path.join(folder, '.homelab-'))
@@ -71,7 +72,8 @@ export function planPathRestore(
 function moveOut(temporary: string, chosen: string, target: string): void {
   const restored = path.join(fs.realpathSync(temporary), chosen)
   const parent = path.dirname(restored)
-  // A forged backup could replace a parent folder with a symbolic link, and so get any file on this machine moved.
+  // A forged backup could replace a parent folder with a symbolic link. The rename below could then move any file on
+  // this machine.
   if (fs.realpathSync(parent) !== parent) throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}`)
   if (exists(target)) throw new Error('the target was created during the restore')
 

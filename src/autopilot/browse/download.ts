@@ -27,15 +27,17 @@ export interface Download {
 }
 
 /**
- * The bytes to withhold until tar has succeeded, because tar writes an end marker even for an incomplete archive. The
- * amount exceeds the padded end marker and is not a multiple of 512, so a failed download always looks truncated.
+ * How many bytes at the end of a download are held back until tar has succeeded. tar writes an end-of-archive marker
+ * even when it fails, which would make a failed download look complete. This amount exceeds the padded marker and is
+ * not a multiple of tar's 512-byte blocks, so a failed download always looks truncated.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 
 /**
  * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has
- * been read and checked. The folder is deleted when `content` closes. Fails with `no-capacity` if the temporary folder
- * is too small, like `planPathRestore`, or with the failure of the read.
+ * been read and checked. The folder is deleted when `content` closes.
+ * Fails with `no-capacity` if the temporary folder is too small. Also passes on the failures of `planPathRestore` and
+ * of reading the backup.
  * @param wanted absolute path in the backup
  */
 export function download(
@@ -78,7 +80,7 @@ function openDownload(file: string, programs: Programs): Download {
   return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
 }
 
-/** Packs a file or folder. Throws before the end of the archive if tar fails. */
+/** Streams a file or folder as a tar archive. If tar fails, this throws before the end of the archive is sent. */
 export async function* archiveOf(file: string, programs: Programs): AsyncGenerator<Uint8Array> {
   const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${path.basename(file)}`]
   const program = {command: 'tar', args}

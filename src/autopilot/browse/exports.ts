@@ -12,12 +12,16 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {tarOf} from '../sources/unpack.js'
 
-/** Size limit for an export, which is read into memory. Real exports take about 3 KiB per resource. */
+/**
+ * Size limit for an export of the cluster's configuration, which is read into memory. Real exports take about 3 KiB per
+ * resource.
+ */
 const MAX_BYTES = 64 * 2 ** 20
 
 /**
- * Returns the newest export at or before a time, or else the oldest one, from any destination.
- * Fails with `not-found` if there is none, or with the failure of a destination that may have one.
+ * Returns the newest export of the cluster's configuration made at or before `before`. If all exports are newer,
+ * returns the oldest one. Searches all destinations.
+ * Fails with `not-found` if there is no export. If a destination could not be listed, returns that failure instead.
  * @param before ms since 1970
  */
 export function chooseExport(autopilot: Autopilot, service: ServiceSettings, before: number): Async<Backup> {
@@ -40,7 +44,10 @@ export function chooseExport(autopilot: Autopilot, service: ServiceSettings, bef
   })
 }
 
-/** Reads a stored export without writing to the disk. Fails with `check-failed` if it is damaged, malformed or too large. */
+/**
+ * Reads a stored export of the cluster's configuration into memory. Fails with `check-failed` if it is damaged,
+ * malformed or too large.
+ */
 export function readExport(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Async<StoredExport> {
   return readTexts(autopilot, service, backup).andThen((files) => parseExport(files))
 }

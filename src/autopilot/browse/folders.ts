@@ -13,7 +13,10 @@ import {listFiles, withoutChecksum} from './listing.js'
 export interface FolderEntry {
   readonly name: string
   readonly isFolder: boolean
-  /** The size in bytes. Undefined for a folder whose contents were not listed, and for entries without contents. */
+  /**
+   * The size in bytes. Undefined for a folder whose contents were not listed, and for entries without data, such as
+   * symbolic links.
+   */
   readonly sizeBytes: number | undefined
 }
 
@@ -30,14 +33,16 @@ const BY_NAME = new Intl.Collator('en', {numeric: true})
 /** Lists one folder of a backup at a time. */
 export class FolderBrowser {
   /**
-   * Caches the listing of the latest backup without an index, which would otherwise be read entirely for each folder.
+   * The cached file list of the backup that was browsed last, if that backup has no index. Without the cache, opening
+   * each folder would read the entire backup again.
    */
   #scanned: {readonly key: string; readonly files: readonly FileEntry[]} | undefined
   #timer: NodeJS.Timeout | undefined
 
   /**
    * Lists one folder of a backup.
-   * @param wanted absolute path in the backup; by default, the first folder that has more than one subfolder or a file
+   * @param wanted absolute path in the backup. By default, starts at the top and skips folders that contain only a
+   * single subfolder.
    */
   open(autopilot: Autopilot, service: ServiceSettings, backup: Backup, wanted: string | undefined): Async<Folder> {
     const list = (folder: string): Async<Folder> =>
@@ -51,7 +56,8 @@ export class FolderBrowser {
       // Descend only if the path gets longer, so that a forged name such as `..` cannot cause an endless loop.
       return below.length > folder.path.length ? list(below).andThen(descend) : okAsync(folder)
     }
-    // Start at the common parent of the components, because each level costs a listing.
+    // Start at the common parent of the backed-up paths instead of `/`, because each folder level takes another
+    // request.
     return list(commonFolder(backup))
       .andThen((folder) => (folder.entries.length > 0 ? okAsync(folder) : list('/')))
       .andThen(descend)
@@ -81,7 +87,7 @@ export class FolderBrowser {
   }
 }
 
-/** Returns the innermost path that contains all components of a backup. It may also be a file. */
+/** Returns the deepest common parent of all paths in a backup. It may also be a file. */
 function commonFolder({components = []}: Backup): string {
   const names = components.map(({name}) => name).filter((name) => path.isAbsolute(name))
   const [first = '/'] = names

@@ -17,11 +17,11 @@ import {filesInTar} from '../sources/unpack.js'
 export interface WantedPath {
   /** Path in the backup. It may be relative to a folder of the service. */
   readonly wanted: string
-  /** True if `wanted` is exactly as `listFiles` returns it. */
+  /** True if `wanted` is an absolute path as `listFiles` returns it, so that it is not tried as a relative path. */
   readonly isExact?: boolean
 }
 
-/** Lists a backup of files or of a container. Fails with `not-supported` for disk images. */
+/** Lists the files in a file backup or a container backup. Fails with `not-supported` for disk images. */
 export function listFiles(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -32,13 +32,13 @@ export function listFiles(
     const indexed = await readFileList(autopilot, service, backup, query)
     if (indexed.isOk() || indexed.error.kind !== 'not-supported') return indexed
 
-    // The archive of a container is stored without a file list.
+    // A container backup is stored without a file list, so read the list from its tar archive.
     const {stream} = yield* openBackup(autopilot, service, backup)
     return stream?.format === 'tar' ? filesInTar((sink) => stream.read(sink), query) : err(indexed.error)
   })
 }
 
-/** Finds a file or folder, and lists everything in it except for directories. Fails with `not-found`. */
+/** Finds a file or folder in a backup, and lists everything in it except for directories. Fails with `not-found`. */
 export function findPath(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -71,7 +71,9 @@ export function findPath(
   })
 }
 
-/** Finds a file or folder, and describes it for a restore. Fails with `not-found`. */
+/**
+ * Finds a file or folder in a backup, and returns its path, file count and size for a restore. Fails with `not-found`.
+ */
 export function findPart(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -81,8 +83,8 @@ export function findPart(
   return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => {
     const links = new Map<string, string>()
     for (const {link = '', path: file, type} of files) {
-      // Skip hard links whose name is not UTF-8. The file list lacks the raw bytes, so the contents would get a wrong
-      // name.
+      // Skip hard links whose name is not valid UTF-8. The file list lacks the raw bytes of such a name, so the file
+      // would be restored under a wrong name.
       if (type !== 'link' || file.includes('\uFFFD')) continue
       if (!isWithin(absoluteName(link), found)) links.set(absoluteName(link), file)
     }
@@ -96,7 +98,10 @@ export function findPart(
   })
 }
 
-/** Drops the fields that only a comparison of backups needs, which halves the memory of a long list. */
+/**
+ * Drops the checksum and other fields that are only needed to compare backups. This halves the memory use of a long
+ * file list.
+ */
 export function withoutChecksum({link, path: file, sizeBytes, type}: FileEntry): FileEntry {
   return {path: file, type, ...defined({sizeBytes, link})}
 }

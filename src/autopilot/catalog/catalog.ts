@@ -6,33 +6,47 @@ import type {Listing} from './destination.js'
 import type {History} from './inspection.js'
 import type {Finding, Hold, Observation, Replica} from './records.js'
 
-/** The latest attempt to list a target, and what the latest successful one found. Times are in ms since 1970. */
+/**
+ * A scan is an attempt to list the backups of one service at one destination. This record has the result of the latest
+ * scan, and what the latest successful one found. Times are in ms since 1970.
+ */
 export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
   readonly at: number
-  /** Time of the first scan of this disk. For a target without replicas, the deadline counts from this time. */
+  /**
+   * When this backup disk was first scanned. If it has no backups yet, the deadline for the first backup counts from
+   * this time.
+   */
   readonly firstAt: number
-  /** Time of the latest successful scan. */
+  /** When the backups at the destination were last listed successfully. */
   readonly seenAt?: number
-  /** Set if the destination has backups, and none of them is authentic, as after the signing key was lost. */
+  /**
+   * Set if the destination has backups, but none of them has a valid signature. This happens when the signing key was
+   * lost.
+   */
   readonly isUnsigned?: true
   /**
-   * Why the scan failed. `isShared` means that the destination duplicates an earlier one, and so has no replicas of its
-   * own.
+   * Why the backups could not be listed. `isShared` means that the destination is the same storage as another
+   * configured destination, so it has no backups of its own.
    */
   readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
 }
 
-/** Observations to keep per replica. A few are enough, because each read supersedes the observations before it. */
+/**
+ * How many check results to keep per stored backup. A few are enough, because reading a backup makes the earlier
+ * results obsolete.
+ */
 const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
 
 /**
- * The record of replicas, observations and findings from which every output derives. It stores facts and decides nothing.
- * Each config file has its own records. The catalog is a cache: scanning the destinations rebuilds it.
+ * The database of known backups, the results of checking them, and reported problems. All status output is derived from
+ * it. It only stores facts and makes no decisions.
+ * Each config file has its own records. The catalog is a cache: it can be rebuilt by listing the destinations.
  */
 export class Catalog {
   /**
-   * Buffered scans that only repeat the recorded result, by target. Each includes the stored JSON that it will replace.
+   * Scan results that have not changed and are waiting to be written, by service and destination. Each entry includes
+   * the stored JSON that it will replace.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -47,7 +61,8 @@ export class Catalog {
   ) {}
 
   /**
-   * Takes over the records of config files that were moved or renamed, for the services that have none of their own.
+   * After a config file was moved or renamed, reassigns its records to the current config file. Skips services that
+   * already have records under the current file.
    * @param exists tells whether a config file still exists
    */
   claim(services: readonly string[], exists: (file: string) => boolean): void {
@@ -55,7 +70,8 @@ export class Catalog {
     const owners = this.database.all(sql).map((row) => ({file: String(row['file']), service: String(row['service'])}))
     const owned = new Set(owners.flatMap(({file, service}) => (file === this.file ? service : [])))
     for (const {file, service} of owners) {
-      // Records migrated from an older version have no config file if their run was not recorded.
+      // Records migrated from an older version may have an empty config file path, if the run that made the backup was
+      // not recorded.
       const isOrphan = file === '' || (!owned.has(service) && !exists(file))
       if (!isOrphan || !services.includes(service)) continue
       this.database.transaction(() => {
@@ -70,16 +86,23 @@ export class Catalog {
     }
   }
 
-  /** Returns the latest scan of a target; undefined if there was none since its destination was last reconfigured. */
+  /**
+   * Returns the result of the last attempt to list a service's backups at a destination. Undefined if there was no
+   * attempt since the destination's settings changed.
+   */
   scan(target: Target): Scan | undefined {
     const row = this.#scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
     const repeated = this.#repeatedScans.get(target.name)
-    // If another process has recorded a scan in the meantime, that scan is newer than the buffered one.
+    // If another process has recorded a result in the meantime, it is newer than the one buffered here, so use it
+    // instead.
     return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
   }
 
-  /** Runs many scans. Changed results are written immediately; unchanged results are written together at the end. */
+  /**
+   * Batches the database writes of the scans that `work` performs. Changed results are written immediately. Unchanged
+   * results are written together at the end.
+   */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
     try {
@@ -119,18 +142,22 @@ export class Catalog {
   }
 
   /**
-   * Returns the replicas on the medium that the target had at its latest scan, newest first. Replicas with a date in the future
-   * come last, because their real age is unknown.
+   * Returns a service's backups at a destination, newest first. If disks are rotated, only the most recently seen disk
+   * counts. Backups with a date in the future come last, because their real age is unknown.
    */
   replicas(target: Target): Replica[] {
     return [...this.eachReplica(target)]
   }
 
-  /** Like `replicas`, but builds each record only when it is needed. The status of a service needs only the first few. */
+  /**
+   * Like `replicas`, but yields the backups lazily, because computing the status of a service needs only the newest
+   * few.
+   */
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
-    // Records migrated from an older version have an empty address or disk ID until their first scan.
+    // Also match records with an empty address or disk ID. Records migrated from an older version lack them until their
+    // destination is listed again.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
@@ -145,7 +172,10 @@ export class Catalog {
     }
   }
 
-  /** Returns the replicas on the other rotated disks of a target, as they were last seen, newest first. */
+  /**
+   * For a destination whose disks are rotated, returns the backups last seen on the disks that are not connected,
+   * newest first.
+   */
   replicasOnOtherMedia(target: Target): Replica[] {
     const {address, medium = ''} = this.scan(target) ?? {}
     if (address === undefined) return []
@@ -154,7 +184,10 @@ export class Catalog {
     return this.database.all(sql, ...this.#key(target), address, medium).flatMap((row) => parseReplica(row) ?? [])
   }
 
-  /** Returns the other addresses at which the target has had replicas since a time, in ms since 1970. */
+  /**
+   * Returns the previous addresses (folders or repository URLs) of a destination that have backups of the service newer
+   * than `since`, in ms since 1970.
+   */
   formerAddresses(target: Target, since: number): string[] {
     const sql = `select distinct address from replicas where file = ? and service = ? and destination = ?
       and address not in ('', ?) and time > ?`
@@ -163,11 +196,14 @@ export class Catalog {
     return this.database.all(sql, ...this.#key(target), address, since).map((row) => String(row['address']))
   }
 
-  /** Records a replica on the medium of the latest scan, with further observations. */
+  /**
+   * Records a backup in the catalog, under the disk that was last seen at its destination. `more` adds check results.
+   */
   save(target: Target, replica: Replica, ...more: readonly Observation[]): void {
     const all = [...replica.observations, ...more].filter(({kind}) => kind !== 'scanned' && kind !== 'scan-failed')
     const lastRead = all.findLastIndex(({kind}) => kind === 'read')
-    // A repeated observation only updates the time of the previous one, so that a lasting fault does not grow the record.
+    // If the same check result occurs twice in a row, keep only the later one, so that a lasting fault does not grow
+    // the record.
     const observations = all
       .slice(firstKept(all, lastRead))
       .filter((observation, index, kept) => !isRepeatedBy(observation, kept[index + 1]))
@@ -180,7 +216,10 @@ export class Catalog {
     })
   }
 
-  /** Appends an observation. Does nothing if the replica is not recorded, for example because it was just pruned. */
+  /**
+   * Adds a check result to the record of a backup. Does nothing if the backup is not recorded, for example because it
+   * was just pruned.
+   */
   observe(target: Target, id: string, observation: Observation): void {
     this.database.transaction(() => {
       const replica = this.replicas(target).find(({receipt}) => receipt.id === id)
@@ -195,12 +234,12 @@ export class Catalog {
     this.database.run(sql, ...this.#key(target), id, address, medium)
   }
 
-  /** True if a service has a replica anywhere. */
+  /** True if a service has a backup at any destination. */
   hasReplicas(service: string): boolean {
     return this.database.get('select 1 from replicas where file = ? and service = ?', this.file, service) !== undefined
   }
 
-  /** Returns the open and acknowledged findings, oldest first. */
+  /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
   findings(service?: string): Finding[] {
     const sql = 'select finding from findings where file = ? and service = coalesce(?, service)'
     return this.database
@@ -231,7 +270,7 @@ export class Catalog {
     this.database.run('insert or replace into histories values (?, ?, ?)', this.file, service, JSON.stringify(history))
   }
 
-  /** Deletes the findings and the history of a service that are not valid JSON. Returns true if there were any. */
+  /** Deletes a service's finding and history rows if they are not valid JSON. Returns true if any row was deleted. */
   dropUnreadable(service: string): boolean {
     const drop = (table: string, column: string): number =>
       this.database.run(
@@ -254,8 +293,8 @@ export class Catalog {
   }
 
   /**
-   * Returns the database key of a target. The primary destination uses the empty name, which no copy destination can
-   * have.
+   * Returns the database key for a service at a destination. The primary destination is stored under an empty name, so
+   * it cannot collide with the name of a copy destination.
    */
   #key({destination, service}: Target): [string, string, string] {
     return [this.file, service.name, destination.isPrimary ? '' : destination.name]
@@ -279,8 +318,8 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 }
 
 /**
- * Returns the index of the oldest observation to keep. A record of damage is kept until a later read with a checksum
- * can disprove it.
+ * Returns the index of the oldest check result to keep for a backup. Older results are dropped only after a read that
+ * verified the checksum, so that evidence of damage is not lost.
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0

@@ -3,104 +3,120 @@ import type {Async, Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './records.js'
 
 /**
- * Stores the backups of one service at one destination. Drivers report facts, and never decide whether a backup is ok or expired.
- * State that services share, such as an open repository, is cached by the driver for one `Autopilot` instance.
+ * The driver interface for storing the backups of one service at one destination. Drivers only report facts, and never
+ * decide whether a backup is ok or expired. State that services share, such as an open repository, is cached per
+ * `Autopilot` instance.
  *
- * If the disk is not mounted or the server is unreachable, every method fails in a way that `isUnreachableFailure` recognizes. Replicas are
- * never reported as missing or damaged in that case.
+ * If the disk is not mounted or the server is unreachable, every method fails in a way that `isUnreachableFailure`
+ * recognizes. Backups are never reported as missing or damaged in that case.
  */
 export interface Destination {
-  /** The forms of a payload that `Upload.write` can store. */
+  /** The forms of backup data that this destination can store, such as a tar stream or a local file tree. */
   readonly accepts: readonly PayloadForm[]
   /**
    * How far away the destination is: 0 for a local disk, 1 for the local network, 2 for the internet. Restores prefer
-   * the closest replica.
+   * the closest destination.
    */
   readonly distance: number
   /**
-   * Set if all services share one store, in which deleting many replicas costs as much as deleting one. A run then prunes the
-   * destination once, and passes the receipts of all its services to one `delete`.
+   * Set if all services share one repository, where deleting many backups takes no longer than deleting one. The
+   * expired backups of all services are then passed to a single `delete` call.
    */
   readonly isPooled?: true
-  /** The local folder on whose disk the replicas are stored. The folder may not exist yet. */
+  /** The local folder in which the backups are stored. The folder may not exist yet. */
   readonly folder?: string
   /**
    * Checks that a backup could be stored now, without writing anything, and describes where it would go.
    * @param batch see `ListOptions.batch`
    */
   describe(batch?: object): Async<string>
-  /** Lists the complete replicas. A destination that was never used has none. */
+  /** Lists the complete backups at the destination. The list is empty if the destination was never used. */
   list(options: ListOptions): Async<Listing>
-  /** Prepares to store a replica. Slow preparations happen here, before the `pre` hook stops anything. */
+  /** Prepares to store a backup. Slow preparations happen here, before the `pre` hook stops the service. */
   begin(label: Label, options: UploadOptions): Async<Upload>
   /**
-   * Opens a replica for a restore or a copy. Every form checks the data against the receipt while it is read.
-   * @param onDamage called when a read proves the replica damaged, before that read fails with `check-failed`
+   * Opens a stored backup for a restore or a copy. The data is checked against its recorded size and checksum while it
+   * is read.
+   * @param onDamage called when a read finds the backup damaged, before that read fails with `check-failed`
    */
   get(receipt: Receipt, onDamage: (damage: Damage) => void): Async<Payload>
   /**
-   * Fails with `not-supported` if `get` offers none of the forms that another destination accepts. Absent if `get` always offers
-   * a stream.
-   * @param receipt the replica to copy; by default, the next one that will be stored here
+   * Checks that a backup stored here can be read in a form that another destination accepts. Fails with `not-supported`
+   * otherwise. Absent if backups can always be read as a stream.
+   * @param receipt the backup to copy; by default, the next one that will be stored here
    * @param batch see `ListOptions.batch`
    */
   checkCopyable?(accepted: readonly PayloadForm[], receipt?: Receipt, batch?: object): Async<void>
-  /** Lists the files of a replica, from a signed index if there is one. Fails with `not-supported` for disk images. */
+  /** Lists the files in a backup, from a signed index if there is one. Fails with `not-supported` for disk images. */
   files(receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]>
   /**
-   * Reads a replica from the storage medium, bypassing the page cache. Damage is a result, not a failure.
-   * @param depth `full` reads every byte; `routine` lets a repository check its structure and read a daily share of its data
+   * Verifies a backup by reading it from the disk, bypassing the page cache. Damage is returned as a successful result,
+   * not as an error.
+   * @param depth `full` reads every byte. With `routine`, a repository may check only its structure and a daily share
+   * of its data.
    */
   verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult>
-  /** Deletes replicas. A replica that is already gone is not an error. */
+  /** Deletes backups. A backup that is already gone is not an error. */
   delete(receipts: readonly Receipt[]): Async<void>
-  /** Frees the space that belongs to no replica, such as the data of failed uploads. Works on a full disk. */
+  /** Frees the space that belongs to no backup, such as the data of failed uploads. Works on a full disk. */
   reclaim?(): Async<void>
-  /** Tells a destination with its own retention to keep a replica, or to stop keeping it. */
+  /** Protects a backup from the destination's own pruning, or removes that protection. */
   setProtected?(receipt: Receipt, isProtected: boolean): Async<void>
   /** Accepts the disk or repository now found at the destination as the replacement for the one used before. */
   adopt?(): Async<void>
-  /** Tests whether the destination is immutable. Absent if root on this machine can always delete the replicas. */
+  /** Tests whether the destination is immutable. Absent if root on this machine can always delete the backups. */
   readonly deletionProbe?: DeletionProbe
 }
 
-/** Tests, without harming any data, whether the credentials of a destination could delete or overwrite replicas. */
+/** Tests, without harming any data, whether the credentials of a destination could delete or overwrite backups. */
 export interface DeletionProbe {
-  /** Set if each probe leaves an entry in a log that an administrator may read. */
+  /** Set if each immutability test leaves an entry in a log that an administrator may read. */
   readonly isLogged?: true
   /**
-   * Runs the probe. Fails with `not-supported` if the destination cannot be tested, and with another kind if this
-   * attempt was inconclusive.
-   * @param stored a replica at this destination, which is not modified
+   * Tests whether the destination refuses to delete backups. Fails with `not-supported` if it cannot be tested, and
+   * with another kind if this attempt was inconclusive.
+   * @param stored a backup at this destination, which is not modified
    */
   run(stored: Receipt): Async<ProbeResult>
 }
 
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
 
-/** Limits a recovery to the backups from before a break-in. An intruder has the signing key, so signatures prove nothing after it. */
+/**
+ * Limits a recovery to the backups made before a break-in. Signatures cannot be trusted for this, because the intruder
+ * has the signing key.
+ */
 export interface Cutoff {
   /** Time of the break-in, in ms since 1970. */
   readonly time: number
-  /** Repository fingerprints. A matching fingerprint proves that nothing was added to a repository after the cutoff. */
+  /**
+   * Fingerprints of the repositories' contents. If a repository still matches its fingerprint, nothing was added to it
+   * after the break-in.
+   */
   readonly fingerprints: readonly string[]
   /** The destinations that the user trusts. Any other destination is used only if it is immutable. */
   readonly trusted: readonly string[]
-  /** The guests of the recovery bundle. Only their VMIDs identify their backups, because an intruder can change the notes. */
+  /**
+   * The guests listed in the recovery bundle. Their backups are matched by VMID only, because an intruder can edit the
+   * notes of a backup.
+   */
   readonly guests?: readonly {readonly service: string; readonly vmid: number}[]
 }
 
 export interface ListOptions {
   /**
-   * Omits replicas that arrived after the cutoff, if the destination records arrival times separately from backup
-   * dates.
+   * Omits backups that were uploaded after a break-in. Works only if the destination records upload times separately
+   * from backup dates.
    */
   readonly cutoff?: Cutoff
-  /** The catalog's receipts for this target. They identify the backups of a guest that has been deleted. */
+  /**
+   * The backups that are already recorded for this service and destination. They are needed to recognize the backups of
+   * a deleted guest.
+   */
   readonly known: readonly Receipt[]
   /**
-   * If true, also lists the backups of former guests and on other storages, which may be slow. By default, those are
-   * listed only if no other backup exists. `never` turns that fallback off.
+   * Whether to also list backups of earlier guests with the same name, and backups on other storages, which may be
+   * slow. By default, they are listed only if the service has no other backup. `never` omits them even then.
    */
   readonly withOthers?: boolean | 'never'
   /** Listings with the same batch key may share one request. Without a key, every listing queries the destination. */
@@ -116,7 +132,10 @@ export interface FileQuery {
    * subdirectories themselves.
    */
   readonly isShallow?: true
-  /** Called for all entries of a replica without an index, so that the caller can avoid reading all of its data again. */
+  /**
+   * Called for every file if the backup has no index and must be read entirely. The caller can cache the entries to
+   * avoid another full read.
+   */
   readonly onScanned?: (file: FileEntry) => void
   /** Called for each entry while the list is read. Returns the entry to put in the result, or undefined to drop it. */
   readonly select?: (file: FileEntry) => FileEntry | undefined
@@ -128,29 +147,35 @@ export interface Listing {
   /** The address to display, without secrets: `/mnt/backups/photos`, `s3:host/bucket`, `storage nas`. */
   readonly address: string
   /**
-   * Identifies the disk or guest now found at the address: the ID in the folder's marker file, or the VMID on a Proxmox
-   * storage.
+   * Identifies the disk or guest now found at the address. For a folder, this is the ID stored in a file in that
+   * folder. For a Proxmox storage, it is the VMID.
    */
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination has its own retention, so that gaps in the history are normal. May be omitted if no known
-   * replica is missing.
+   * Set if the destination prunes backups by itself, so that missing backups are normal. A driver may omit this if no
+   * known backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
 }
 
 /**
- * A replica as listed by its destination. Unless `isAuthentic` is true, anyone with write access there could have
- * forged these values.
+ * A backup as listed by its destination. Unless `isAuthentic` is true, anyone with write access there could have forged
+ * these values.
  */
 export interface Listed {
   readonly receipt: Receipt
-  /** True if this installation's key signed the receipt, or if a guest's backup has the VMID and identity of that guest. */
+  /**
+   * True if the backup's metadata was signed with this installation's key. For a guest backup, true if its VMID and
+   * identity match the guest.
+   */
   readonly isAuthentic: boolean
-  /** The other owner of a replica that certainly does not belong to this target: `former VM 101`, `storage nas`. */
+  /**
+   * Where a backup comes from, if it certainly does not belong to this service and destination. For example: `former VM
+   * 101`, `storage nas`.
+   */
   readonly origin?: string
   readonly fingerprint?: string
   /**
@@ -162,33 +187,36 @@ export interface Listed {
   readonly damage?: Damage
   /** Set if the listing already checks everything that `verify` could, as on a Proxmox storage. */
   readonly isVerified?: true
-  /** Set if the destination refuses to delete the replica. */
+  /** Set if the destination refuses to delete the backup. */
   readonly isProtected?: true
 }
 
 export interface UploadOptions {
-  /** The receipt of the replica that is being copied. Absent for a new backup. */
+  /** The metadata of the backup that is being copied. Absent for a new backup. */
   readonly original?: Receipt
   /**
-   * The summary that `commit` will receive, if known in advance. An immutable destination may have to store it together
-   * with the data.
+   * The description of the backup's contents that will be passed to `commit`, if known in advance. An immutable
+   * destination may have to store it together with the data.
    */
   readonly summary?: Summary
-  /** The newest intact replica at this destination. No other replica may be the parent of an incremental backup. */
+  /** The newest intact backup at this destination. An incremental backup must not be based on any other. */
   readonly parent?: Receipt
-  /** A damaged replica of the same backup, which the new one replaces. */
+  /** A damaged copy of the same backup at this destination, which the upload replaces. */
   readonly replaces?: Receipt
   /** True if an earlier attempt was interrupted, so that some of its data may be reusable. */
   readonly isResumed: boolean
-  /** Called with the hypervisor's task as soon as it has started. */
+  /** Called with the ID of the hypervisor's backup task as soon as that task has started. */
   readonly onTask?: (task: string) => void
 }
 
-/** A replica that is being stored. It is not listed before `commit`, unless the hypervisor writes it natively. */
+/**
+ * A backup that is being stored. It does not appear in listings before `commit`, unless the hypervisor writes it
+ * directly.
+ */
 export interface Upload {
   /** Stores the data. For a new backup, this runs between the `pre` and `post` hooks. */
   write(payload: Payload): Async<WrittenData>
-  /** Reads the new data back from the medium, and then signs and stores the receipt. */
+  /** Verifies the new backup by reading it back from the disk, and then signs and stores its metadata. */
   commit(summary: Summary): Async<Listed>
   /** Releases resources, and removes uncommitted data that cannot be resumed. Always called last. Never fails. */
   close(): Promise<void>
@@ -202,9 +230,15 @@ export interface WrittenData {
    * query.
    */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
-  /** An earlier replica at this destination with exactly the same files, so that its file list need not be read. */
+  /**
+   * An earlier backup at this destination with exactly the same files. If set, the new backup's file list need not be
+   * read.
+   */
   readonly sameAs?: Receipt
-  /** Returns the paths whose contents differ from an earlier replica here. Needed if `files` has no checksums. */
+  /**
+   * Returns the paths whose contents differ from an earlier backup at this destination. Needed if `files` has no
+   * checksums.
+   */
   readonly modifiedSince?: (earlier: Receipt) => Async<ReadonlySet<string>>
 }
 

@@ -2,29 +2,33 @@ import {createHash} from 'node:crypto'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Finding, FindingDraft, FindingKind} from './records.js'
 
-/** The hold of a notice expires after this time. The hold of a problem never does. */
+/**
+ * How long a notice keeps a backup from deletion. A finding with the severity `problem` keeps it without a time limit.
+ */
 const HOLD_MS = 90 * DAY_MS
 const REMINDER_MS = 7 * DAY_MS
 
-/** The `service` of a finding that concerns every service at its destination. */
+/** The value of `Finding.service` for a problem that affects all services at a destination. */
 export const ALL_SERVICES = ''
 
-/** The set of findings that one check opens and resolves. */
+/** Selects the findings (reported problems and notices) that one check is responsible for opening and closing. */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** The kinds of findings in the scope. Default: all kinds. */
+  /** The kinds of problems that the check is responsible for. Default: all kinds. */
   readonly kinds?: readonly FindingKind[]
 }
 
 export interface FindingChanges {
-  /** All findings of the scope after the check, including acknowledged ones. */
+  /** All findings that the check is responsible for and that still apply, including acknowledged ones. */
   readonly current: readonly Finding[]
   readonly opened: readonly Finding[]
   readonly resolved: readonly Finding[]
 }
 
-/** Matches the result of a check with the recorded findings, so that a lasting condition remains one finding. */
+/**
+ * Matches the problems that a check found with those already recorded, so that a lasting problem is reported only once.
+ */
 export function reconcile(
   recorded: readonly Finding[],
   scope: FindingScope,
@@ -51,8 +55,9 @@ export function reconcile(
 }
 
 /**
- * Returns when the holds of a finding expire, in ms since 1970; undefined if it has none or they never expire.
- * They last at least a week after the reminder, even if the machine was off or its clock jumped.
+ * Returns when a finding stops keeping its backups from deletion, in ms since 1970. Undefined if it keeps none, or
+ * keeps them indefinitely. The user always gets a week after the reminder alert, even if the machine was off or its
+ * clock jumped.
  */
 export function holdExpiry({holds = [], openedAt, remindedAt, severity}: Finding, now: number): number | undefined {
   if (severity === 'problem' || holds.length === 0) return undefined
@@ -65,14 +70,14 @@ export function isReminderDue(finding: Finding, now: number): boolean {
 }
 
 /**
- * False for findings that only a fix can close: acknowledging cannot make a backup more recent, or a destination
- * immutable.
+ * False for problems that the user cannot dismiss and has to fix: a backup that is too old, or a destination that is
+ * not immutable.
  */
 export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
   return kind !== 'backup-too-old' && kind !== 'not-immutable'
 }
 
-/** Returns the lines that tell the user what to do about a finding. */
+/** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: Finding): string[] {
   const {holds = [], id, kind, nextStep} = finding
   if (!canAcknowledge(finding)) return [nextStep]

@@ -4,8 +4,8 @@ import type {Receipt} from './records.js'
 import type {SurveyedFile} from './source.js'
 
 /**
- * The days that one kept backup covers under each retention rule. They determine how long a rule takes to reach its
- * maximum number of backups.
+ * The interval between kept backups for each retention rule, in days. Used to compute how long a rule takes to reach
+ * its maximum number of backups.
  */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
   last: 0,
@@ -42,7 +42,10 @@ export interface KeepOptions {
   readonly timeZone: string
 }
 
-/** Returns the positions of the backups that exist once the retention keeps its maximum number of backups. */
+/**
+ * Simulates future backups until retention keeps its maximum number of them. Returns the schedule positions of the
+ * backups that are kept at that point.
+ */
 export function positionsAtFullRetention(
   times: readonly number[],
   {intervalMs, retention, timeZone}: KeepOptions,
@@ -74,7 +77,10 @@ export function positionsAtFullRetention(
   return kept(enough)
 }
 
-/** Source of the estimated changes: earlier backups, the modification times of files, or an assumption. */
+/**
+ * The basis for estimating how much data changes between backups: earlier backups, the modification times of files, or
+ * a fixed assumption.
+ */
 export type ChangeBasis = 'assumed' | 'backups' | 'times'
 
 /** The storage that a service needs, and how it changes from one backup to the next. */
@@ -107,10 +113,10 @@ export interface CurrentData {
 type Recorded = Pick<Receipt, 'addedBytes' | 'sizeBytes' | 'storedBytes' | 'time'>
 
 /**
- * Estimates the storage need of a service from the receipts of its backups. Returns undefined if there is no data to go
- * by.
- * @param history oldest first
- * @param present default: the data is as large as in the newest backup
+ * Estimates how much storage the backups of a service need, from the sizes of its earlier backups. Returns undefined if
+ * no size is known.
+ * @param history the earlier backups, oldest first
+ * @param present the current data. By default, it is assumed to be as large as in the newest backup.
  */
 export function estimateStorageNeed(
   history: readonly Recorded[],
@@ -159,19 +165,20 @@ function trimmedMean(values: readonly number[]): number | undefined {
 }
 
 /**
- * Files of at least this size are assumed to change only partly. Without an earlier backup, the real amount is unknown.
+ * When a file of at least this size is modified, assume that only part of it changed. The real amount is unknown
+ * without an earlier backup.
  */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_SHARE_OF_LARGE_FILES = 0.1
 /**
- * Assumed share of the data that changes from one backup to the next if nothing is known. The large collections of files in a
- * homelab are photos and other media, which are hardly ever modified.
+ * The share of data assumed to change between two backups when there are no measurements. It is low for files, because
+ * most file data in a homelab is photos and other media, which are rarely modified.
  */
 export const ASSUMED_CHANGE = {guests: 0.02, files: 0.002} as const
 
 /**
- * Estimates the changes from the modification times of the files, for services without measured changes. Returns undefined if more
- * than half of the data are new: they were probably copied recently, so their times say nothing.
+ * Estimates how much data changes between backups from the modification times of the files. Returns undefined if more
+ * than half of the data is new: those files were probably just copied, so their times are meaningless.
  */
 function replacedByTimes(
   files: readonly SurveyedFile[],
@@ -186,20 +193,24 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Subtract the growth: newly added data increases the total size, but replaces no older data.
+    // Subtract newly added data from the recently changed data, because new data does not replace anything in older
+    // backups.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
 
-/** Estimates the replaced data, assuming that each backup changes the same share of the data at random offsets. */
+/**
+ * Estimates how much data is overwritten between two backups, assuming that the same share changes at random offsets in
+ * each backup interval.
+ */
 export function replacedByShare(share: number, storedBytes: number): StorageNeed['replaced'] {
   return (distance) => storedBytes * (1 - (1 - share) ** distance)
 }
 
 export interface StorageUse {
-  /** Storage for the existing backups, or for a first one. */
+  /** Bytes needed for the existing backups, or for the first backup if there are none yet. */
   readonly nowBytes: number
-  /** Storage once the retention keeps its maximum number of backups. */
+  /** Bytes needed once the number of backups has reached the maximum that retention keeps. */
   readonly fullBytes: number
 }
 

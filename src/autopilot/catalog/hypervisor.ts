@@ -4,7 +4,7 @@ import type {Source} from './source.js'
 
 export type PowerChange = 'start' | 'stop'
 
-/** One guest of a hypervisor. Besides backing it up and restoring it, the driver controls the guest. */
+/** The driver for one guest on a hypervisor. It can back up, restore, start, stop and update the guest. */
 export interface Hypervisor extends Source {
   /** Starts the guest or shuts it down, and waits until that is done. */
   power(change: PowerChange): Async<unknown>

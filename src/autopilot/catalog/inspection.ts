@@ -18,15 +18,15 @@ export interface History extends FileHistory {
   /** `backup_paths` at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * A period before the first recorded inspection for which no summary is known. Backups from that period may carry
-   * findings.
+   * A period for which the metadata of the backups has not been read, for example after the state database was lost.
+   * That metadata may contain reported problems that still need to be recovered.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
 
 /**
- * The input for comparing a new backup with earlier ones. Pass large file lists as tables that share a store; other
- * lists are converted.
+ * The input for comparing a new backup with earlier ones. Pass large file lists as `FileTable`s that share one
+ * `FileStore`, to avoid converting them.
  */
 export interface InspectionInput {
   readonly service: string
@@ -39,35 +39,44 @@ export interface InspectionInput {
     /** Paths whose contents differ from `previous`, if the file lists have no checksums. */
     readonly modified?: ReadonlySet<string>
   }
-  /** The backup before this one. `files` is absent for guests, and if no replica could be read. */
+  /**
+   * The previous backup. Its `files` are absent for guests, and if its file list could not be read from any
+   * destination.
+   */
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
-  /** The receipts of all earlier backups, which have the sizes of a guest's baselines. */
+  /** The metadata of all earlier backups. Their sizes are used to detect that a guest is gradually losing data. */
   readonly earlier?: readonly Receipt[]
   /** The readable file lists of the backups that `backupsToCompare` returns, by run ID. */
   readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
-  /** The history from earlier inspections. Absent before the first backup, and after the state database was lost. */
+  /**
+   * What was learned from comparing earlier backups. Absent before the first backup, and after the state database was
+   * lost.
+   */
   readonly history?: History
-  /** The open and acknowledged findings of the service that are not about a destination. */
+  /**
+   * The problems and notices already reported for the service, including acknowledged ones. Those about a destination
+   * are left out.
+   */
   readonly findings: readonly Finding[]
-  /** `backup_paths` from the config file. Empty if the source finds its paths itself. */
+  /** The `backup_paths` setting of the service. Empty if its paths are discovered automatically. */
   readonly configuredPaths: readonly string[]
   /** `volatile` from the config file: absolute paths or name patterns whose contents routinely come and go. */
   readonly volatile: readonly string[]
 }
 
 export interface Inspection {
-  /** The components with their file counts and sizes. */
+  /** The disks, volumes, paths and databases in the backup, with their file counts and sizes. */
   readonly components: readonly Component[]
   /**
-   * All findings that apply now. A draft with the kind and subject of a recorded finding updates that finding, which
-   * stays open or acknowledged. Any other draft opens a finding. A recorded finding without a draft is resolved.
+   * All problems and notices that apply now. An entry with the same kind and subject as a recorded finding updates that
+   * finding. Any other entry opens a new finding. Recorded findings that are not in this list are resolved.
    */
   readonly findings: readonly FindingDraft[]
   readonly history: History
 }
 
 /**
- * Returns the baselines and held backups whose file lists `inspect` needs in order to detect slow losses and restored
+ * Returns the earlier backups whose file lists `inspect` needs to detect gradually disappearing files and restored
  * files.
  */
 export function backupsToCompare(history: History | undefined, findings: readonly Finding[]): Hold[] {

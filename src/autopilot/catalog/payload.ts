@@ -12,11 +12,11 @@ export type Async<T> = ResultAsync<T, Failure>
 export type Sink = (bytes: Chunks) => Promise<void>
 
 /**
- * The data of one backup, in every form in which it is available. A source or a destination produces a payload, and the
+ * The data of one backup, in every form in which it is available, such as a tar stream or a local file tree. The
  * receiver picks the form that suits it best. Nothing is read until a form is used.
  *
- * Reading a stored replica fails with `check-failed` only if the replica is damaged. A consumer must discard what it has received
- * if the read fails.
+ * Reading a stored backup fails with `check-failed` only if the backup is damaged. If a read fails, the receiver must
+ * discard what it has received.
  */
 export interface Payload {
   readonly tree?: FileTree
@@ -25,7 +25,7 @@ export interface Payload {
   readonly native?: NativeBackup
   readonly archive?: ArchiveFile
   readonly snapshot?: Snapshot
-  /** Returns the properties of a guest's backup that a copy stores in its receipt. */
+  /** Returns the notes and the volume name of a guest's backup, so that they can be stored with its copies. */
   describeOriginal?(): Async<Pick<Receipt, 'notes' | 'volume'>>
 }
 
@@ -34,23 +34,33 @@ export type PayloadForm = Exclude<keyof Payload, 'describeOriginal'>
 /** Files on this machine, which the destination may read itself. */
 export interface FileTree {
   readonly paths: readonly string[]
-  /** Patterns from the config file. */
+  /** Exclude patterns from the config file. */
   readonly exclude: readonly string[]
   /** Exact paths to skip, such as the backup folders and the signing key. */
   readonly excludedPaths: readonly string[]
-  /** A folder whose subfolder `METADATA_FOLDER` is stored at the top of the backup. No exclusion applies to it. */
+  /**
+   * A temporary folder with generated files such as database dumps. Its subfolder `METADATA_FOLDER` is stored at the
+   * top of the backup, regardless of exclude patterns.
+   */
   readonly stagingFolder?: string
 }
 
 /**
- * Files that only the source can read, for example on another host. A destination may ask for the changed ones only. Both methods
- * fail with `not-supported` if the host lacks a program, if its output is malformed, or if the callback throws. The stream of the
- * same payload may still work then.
+ * Files that a destination cannot read directly, for example because they are on another host. The destination can list
+ * them, and then request only the changed ones.
+ * Both methods fail with `not-supported` if the host lacks a required program, if that program's output is malformed,
+ * or if the callback throws. Reading the backup as a tar stream may still work then.
  */
 export interface FileSet {
-  /** Reports every file, directory and link, in any order and possibly twice, and returns warnings. Reads no contents. */
+  /**
+   * Calls `onFile` for every file, directory and link to back up, in any order and possibly twice. Reads no contents.
+   * Returns warnings.
+   */
   list(onFile: (file: ListedFile) => void): Async<readonly string[]>
-  /** Reads listed paths, and returns warnings. Hard links arrive as separate files. A deleted file is skipped with a warning. */
+  /**
+   * Reads the files at `paths` and passes each to `onFile`. Each hard link is passed as a regular file with its own
+   * contents. Returns warnings, for example about files that were deleted since they were listed.
+   */
   read(paths: readonly ByteString[], onFile: (entry: TarEntry, take: Take) => Promise<void>): Async<readonly string[]>
 }
 
@@ -89,13 +99,13 @@ export interface NativeBackup {
   /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */
   readonly ref?: string
   /**
-   * Compares the stored data with the receipt, which the hypervisor does not do. Absent if the receipt has no checksum.
-   * Returns a warning if the data is not accessible from this machine.
+   * Checks the stored backup against its recorded checksum, which the hypervisor does not do. Absent if no checksum was
+   * recorded. Returns a warning if the data is not accessible from this machine.
    */
   readonly verify?: () => Async<readonly string[]>
 }
 
-/** Shortcut: the compressed file in which a replica is stored, which can be copied without recompressing it. */
+/** The compressed file in which a backup is stored. Copying this file directly avoids recompressing the data. */
 export interface ArchiveFile {
   readonly format: string
   readonly compression: Compression
@@ -106,7 +116,10 @@ export interface ArchiveFile {
   prefixChecksum(bytes: number): Async<string>
 }
 
-/** Shortcut: a snapshot in a restic repository, which restic can copy and restore by itself. */
+/**
+ * A backup as a snapshot in a restic repository. restic can copy and restore it directly, which is faster than
+ * streaming it.
+ */
 export interface Snapshot {
   /** Access to the individual files of the snapshot. Absent if the snapshot contains a stream instead. */
   readonly files?: {
@@ -116,8 +129,8 @@ export interface Snapshot {
      */
     extract(folder: string, paths?: readonly string[]): Async<void>
     /**
-     * Reads and verifies a file or directory, and reports each directory before its contents. `take` is absent if the contents of
-     * a file are not available in this way.
+     * Reads and verifies a file or directory from the snapshot. Calls `onFile` for each entry, directories before their
+     * contents. The `take` argument reads a file's data, and is undefined if that data cannot be read this way.
      */
     read(path: string, onFile: (entry: SnapshotEntry, take: Take | undefined) => Promise<void>): Async<void>
   }
@@ -132,9 +145,12 @@ export interface SnapshotEntry extends TarEntry {
   readonly hasUnknownName?: boolean
 }
 
-/** A failed read of a replica. */
+/** A failure to read a stored backup. */
 export interface ReadFailure extends Failure {
-  /** Set if the destination caused the failure, not the receiver, so that another replica may work. */
+  /**
+   * Set if reading from the destination failed, as opposed to writing the data. A copy at another destination may then
+   * still work.
+   */
   readonly isUnreadable?: true
 }
 

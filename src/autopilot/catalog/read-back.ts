@@ -7,12 +7,15 @@ const MONTH_DAYS = 30
 /** By default, all stored data is read again within this number of days. */
 const DEFAULT_CYCLE_DAYS = 28
 /**
- * Verification catches up on at most this many missed days, so that a disk that was offline for a year is not read for
- * a year's budget at once.
+ * After downtime, verification catches up on at most this many missed days. Otherwise, a disk that was offline for a
+ * year would get a year's worth of reading at once.
  */
 export const MAX_CATCH_UP_DAYS = 28
 
-/** Parses `25%`, `50GB` or `0`. Fails with `usage`, also for a number without a unit, which could mean either. */
+/**
+ * Parses how much backup data to verify per month: `25%`, `50GB` or `0`. Fails with `usage` for anything else,
+ * including a number without a unit.
+ */
 export function parseReadBack(value: number | string): Result<ReadBack, Failure> {
   const text = String(value).trim()
   if (text === '0') return ok({share: 0})
@@ -30,8 +33,8 @@ export function dailyShare(setting: ReadBack | undefined, storedBytes: number): 
 }
 
 /**
- * Returns the bytes that verification reads from a destination in 30 days: all new data once, plus the budget for old data. For a
- * remote destination, this is the download. Restores and `backup verify` are not included.
+ * Returns how many bytes verification reads from a destination in 30 days: all new data once, plus the configured share
+ * of old data. For a remote destination, this is the download traffic. Restores and `backup verify` are not included.
  */
 export function monthlyReadBack(storedBytes: number, newBytesPerMonth: number, setting: ReadBack | undefined): number {
   return Math.round(newBytesPerMonth + storedBytes * dailyShare(setting, storedBytes) * MONTH_DAYS)

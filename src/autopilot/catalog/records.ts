@@ -2,14 +2,14 @@ import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 
 /**
- * The identifying details of a backup, which are known when it starts. Every replica of the backup has the same label.
+ * The identifying details of a backup, which are known when it starts. They are the same for all copies of the backup.
  */
 export interface Label {
   /** ID of the run that made the backup. It identifies the backup across destinations. */
   readonly run: string
   /** When the backup was made, in ms since 1970. A Proxmox storage uses the clock of its node instead. */
   readonly time: number
-  /** Path of the config file that the service belongs to. Absent for guests and in backups from before the catalog. */
+  /** Path of the config file that the service belongs to. Absent for guests, and in backups made by old versions. */
   readonly configFile?: string
   /** Host name of the machine that made the backup. */
   readonly computer?: string
@@ -17,51 +17,59 @@ export interface Label {
   readonly host?: string
 }
 
-/** The result of inspecting the contents of a backup. It is stored and signed with each replica. */
+/**
+ * Describes the contents of a backup and the problems found in it. It is signed and stored with every copy of the
+ * backup.
+ */
 export interface Summary {
   readonly components?: readonly Component[]
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
   /**
-   * The findings that were open when the backup was made. They allow the holds to be rebuilt after the state database
-   * is lost.
+   * The problems and notices that were open when the backup was made. If the state database is lost, they show which
+   * backups must still be kept from deletion.
    */
   readonly findings?: readonly Finding[]
-  /** The baselines at the time of the backup: earlier backups that were kept because a slow loss might have begun. */
+  /**
+   * The earlier backups that were being kept from deletion when this one was made, because files might have started to
+   * disappear gradually.
+   */
   readonly baselines?: readonly Hold[]
 }
 
-/** Describes one replica: one backup at one destination. Written once when the replica is stored, and never updated. */
+/** The metadata of one backup at one destination. It is written once when the backup is stored, and never updated. */
 export interface Receipt extends Label, Summary {
   /** Archive name, snapshot ID or volume ID. */
   readonly id: string
   /** Size of the contents, before compression if that is known. */
   readonly sizeBytes: number
-  /** Size of the archive file. Absent in a repository, whose replicas share their data. */
+  /** Size of the archive file. Absent in a deduplicating repository, where backups share their data. */
   readonly storedBytes?: number
   /** Size of the data that the repository did not have yet, before compression. Absent for archives. */
   readonly addedBytes?: number
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
   /**
-   * The autopilot's signature, for destinations that assign the ID. A replica listed under this ID must carry the same
-   * signature.
+   * The autopilot's signature of the backup, recorded if the destination chooses the backup ID. A backup later listed
+   * under this ID must have the same signature.
    */
   readonly signature?: string
   /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
   readonly volume?: string
   readonly notes?: string
-  /** Set if an old version of homelab, which had no catalog yet, rejected the backup as incomplete. */
+  /** Set if an old version of homelab rejected the backup as incomplete. */
   readonly wasRejected?: true
 }
 
 export interface Damage {
   /**
-   * A sentence that describes the damage and names the replica: `2026-01-31T03-30-00Z.tar.zst has 10 bytes instead of
-   * 4096`.
+   * A sentence that names the backup and describes its damage, for example: `2026-01-31T03-30-00Z.tar.zst has 10 bytes
+   * instead of 4096`.
    */
   readonly message: string
-  /** Set if the repository is damaged, but it is not known whether this replica is affected. A restore may still try it. */
+  /**
+   * Set if the repository is damaged, but it is not known whether this backup is affected. A restore may still try it.
+   */
   readonly isUncertain?: true
   /**
    * Set if the wrong contents were stored in the first place. The destination's checksums cannot detect this, and
@@ -70,7 +78,7 @@ export interface Damage {
   readonly isStoredWrong?: true
 }
 
-/** The properties of a replica that are compared with its receipt. */
+/** The measured size and checksum of a stored backup, to compare with the values recorded when it was made. */
 export interface Measurement {
   readonly sizeBytes: number
   readonly checksum?: string | undefined
@@ -81,39 +89,51 @@ export interface Measurement {
   readonly fingerprint?: string | undefined
 }
 
-/** The result of reading a replica from the storage medium. */
+/** The result of verifying a backup by reading it from its destination. */
 export type ReadResult = ({readonly kind: 'read'} & Measurement) | ({readonly kind: 'damaged'} & Damage)
 
-/** One fact about a replica. Only `verdict` draws conclusions from these facts. */
+/**
+ * The result of one check of a stored backup. Only the `verdict` function decides from these results whether the backup
+ * is ok.
+ */
 export type Observation = {readonly at: number} & (
   | ReadResult
-  /** The destination lists the replica. No data was read. */
+  /** The backup appeared in the destination's listing. Its data was not read. */
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
-  /** The destination was listed, and the replica was not there. */
+  /** The backup did not appear in the destination's listing. */
   | {readonly kind: 'missing'}
-  /** The latest scan of the destination succeeded, and showed no change to the replica. */
+  /** The latest listing of the destination succeeded, and showed no change to the backup. */
   | {readonly kind: 'scanned'}
-  /** The latest scan failed. `isOffline` means that the only cause was a disconnected disk or an unreachable server. */
+  /**
+   * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
+   * an unreachable server.
+   */
   | {readonly kind: 'scan-failed'; readonly message: string; readonly isOffline: boolean}
 )
 
-/** One backup at one destination, with its observations, oldest first. */
+/** One backup at one destination, with the results of checking it, oldest first. */
 export interface Replica {
   readonly receipt: Receipt
   readonly observations: readonly Observation[]
   /** See `Listed.objectId`. */
   readonly objectId?: string | undefined
-  /** Set if the destination refuses to delete the replica: because of a hold, or because someone else asked for that. */
+  /**
+   * Set if the backup is protected from deletion at the destination. `hold`: the autopilot set the protection. `user`:
+   * someone else did.
+   */
   readonly protection?: 'hold' | 'user' | undefined
-  /** Set if the user has acknowledged that the replica is damaged. */
+  /** Set if the user has acknowledged that the backup is damaged. */
   readonly isAcknowledged?: true | undefined
 }
 
-/** Exempts a backup from retention. A destination that lacks the backup keeps its newest earlier one instead. */
+/**
+ * Identifies a backup that retention must not delete. A destination that lacks this backup keeps the closest earlier
+ * one instead.
+ */
 export type Hold = Pick<Label, 'run' | 'time'>
 
 export const FINDING_KINDS = [
-  // Findings from comparing a new backup with earlier ones.
+  // Problems found by comparing a new backup with earlier ones.
   'component-empty',
   'component-excluded',
   'component-missing',
@@ -124,7 +144,7 @@ export const FINDING_KINDS = [
   'rows-lost',
   'size-dropped',
   'source-warning',
-  // Findings about a destination.
+  // Problems with a backup destination.
   'backup-too-old',
   'history-deleted',
   'low-space',
@@ -132,31 +152,32 @@ export const FINDING_KINDS = [
   'prune-failed',
   'replica-damaged',
   'shared-disk',
-  // Findings about a host.
+  // Problems with a host.
   'data-uncovered',
-  // Findings from testing the access that a restore needs.
+  // Problems with the permissions that a restore needs.
   'not-restorable',
   'access-missing',
-  // Findings from exporting the cluster.
+  // Problems with exporting the cluster's configuration.
   'export-failed',
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
-/** A finding before it is recorded. */
+/** A problem or notice that a check has found, before it is recorded and given an ID. */
 export interface FindingDraft {
   readonly kind: FindingKind
   /**
-   * The component, directory or backup ID that the finding concerns. There is at most one open finding per kind and
-   * subject.
+   * What the reported problem is about: a component, directory or backup ID. There is at most one open finding per kind
+   * and subject.
    */
   readonly subject: string
   /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
   readonly severity: 'notice' | 'problem'
-  /** The text of the finding, as one sentence without a final period: `/srv/photos lost 120 of 400 files`. */
+  /**
+   * The message for the user, as one sentence without a final period. For example: `/srv/photos lost 120 of 400 files`.
+   */
   readonly message: string
   /**
-   * The advice for the user if the change was not intended. The command that acknowledges the finding is appended
-   * later.
+   * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.
    */
   readonly nextStep: string
   readonly holds?: readonly Hold[]
@@ -171,11 +192,11 @@ export interface Finding extends FindingDraft {
   readonly destination?: string
   /** When the finding was opened, in ms since 1970. */
   readonly openedAt: number
-  /** When the alert about the expiring hold was queued. */
+  /** When the user was reminded that the backups kept for this finding will soon be deleted. */
   readonly remindedAt?: number
   /**
-   * When the user acknowledged the finding, which releases its holds. The record stays, so that the same condition is
-   * not reported again.
+   * When the user acknowledged the finding. From then on, its backups are no longer kept from deletion. The record
+   * stays, so that the same problem is not reported again.
    */
   readonly acknowledgedAt?: number
 }

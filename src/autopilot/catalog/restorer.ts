@@ -3,14 +3,20 @@ import type {Subtree} from '../programs/tar-subtree.js'
 import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
 import type {Backup} from './selection.js'
 
-/** Restores the data of one service. Callers decide by `capabilities` and `sandbox`, never by the kind of the service. */
+/**
+ * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead
+ * of the service type.
+ */
 export interface Restorer {
   readonly capabilities: RestoreCapabilities
   /** Checks a restore and describes it. Changes nothing, and does not read the data of the backup. */
   planRestore(request: RestoreRequest): Async<RestorePlan>
   /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
   restore(request: RestoreRequest, context: RestoreContext): Async<RestoreResult>
-  /** Returns the restore in place that can be undone next. Fails with `not-found`. Absent if restores cannot be undone. */
+  /**
+   * Returns the latest in-place restore that can be undone. Fails with `not-found` if there is none. Absent if restores
+   * cannot be undone.
+   */
   lastRestore?(): Async<UndoableRestore>
   /** Boots backups for restore tests. Without a sandbox, a restore test restores to a folder and compares the files. */
   readonly sandbox?: Sandbox
@@ -25,13 +31,16 @@ export interface RestoreCapabilities {
   readonly asNewGuest: boolean
   /** True if the backups are tar archives, whose files can be listed and restored one by one. */
   readonly hasFiles: boolean
-  /** Set if a single file or folder can be restored in place. Otherwise, the restorer must not receive a `part`. */
+  /** Set if a single file or folder can be restored in place. If not set, in-place requests must not specify `part`. */
   readonly partInPlace?: true
   /** Set if a complete restore in place starts the service, even if it was not running. */
   readonly startsService?: true
 }
 
-/** Where a backup is restored. Without `inPlace` and `target`, it becomes a new guest. Recorded runs use these field names. */
+/**
+ * Where a backup is restored. If neither `inPlace` nor `target` is set, it is restored as a new guest. These field
+ * names are stored in the run history, so do not rename them.
+ */
 export interface RestoreTarget {
   /** True if the original is overwritten. */
   readonly inPlace: boolean
@@ -42,7 +51,7 @@ export interface RestoreTarget {
    * `NAME-restored`.
    */
   readonly as?: string
-  /** The only file or folder that a restore in place overwrites. */
+  /** Limits an in-place restore to this file or folder. */
   readonly part?: BackupPart
   /** ID of an earlier restore in place to undo. No backup is read in that case. */
   readonly undo?: string
@@ -51,8 +60,8 @@ export interface RestoreTarget {
 }
 
 /**
- * The placement of a guest that is restored after a disaster. The guest stays stopped, and never replaces an existing
- * guest.
+ * The VMID, node, storages and bridges for a guest that is restored after a disaster. The guest is not started, and
+ * never replaces an existing guest.
  */
 export interface Recovery {
   readonly vmid: number
@@ -69,7 +78,7 @@ export interface UndoableRestore extends Pick<RestoreTarget, 'part'> {
   readonly backup: Backup
 }
 
-/** One file or folder, as the file list of a replica describes it. */
+/** One file or folder in a backup, with its file count and size. */
 export interface BackupPart extends Subtree {
   /** Number of files, not counting directories. */
   readonly files: number
@@ -87,7 +96,10 @@ export interface BackupData {
 }
 
 export interface RestoreRequest extends BackupData, RestoreTarget {
-  /** True if the user chose exactly this backup. Only then may an unsigned or foreign backup overwrite files. */
+  /**
+   * True if the user chose this backup by its ID. Only then may files be overwritten from a backup that is unsigned or
+   * was made by another installation.
+   */
   readonly isNamed: boolean
   /** True if an earlier attempt at the same restore did not finish, so that its leftovers may be overwritten. */
   readonly isResumed: boolean
@@ -115,8 +127,8 @@ export interface OriginalState {
 /** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
   /**
-   * The state of the guest before anything was overwritten. If a restore of another backup supersedes this one, it
-   * inherits this state.
+   * The state of the guest before anything was overwritten. If this restore is interrupted and a different backup is
+   * restored instead, the new restore takes over this value.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
@@ -127,24 +139,24 @@ export interface RestoreProgress {
 
 export interface RestoreContext {
   /**
-   * True if the restore runs unattended. An interrupted restore that has changed nothing is then undone instead of
-   * completed.
+   * True if the restore runs unattended. In that case, an interrupted restore is rolled back instead of resumed if it
+   * has not overwritten anything yet.
    */
   readonly isScheduled: boolean
   /** The progress of earlier attempts, including the last task passed to `onTask`. */
   readonly progress: RestoreProgress & {readonly task?: string}
   /** Merges new fields into the recorded progress of the restore. */
   onProgress(progress: RestoreProgress): void
-  /** Called with the hypervisor's restore task as soon as it has started. */
+  /** Called with the ID of the hypervisor's restore task as soon as that task has started. */
   onTask(task: string): void
   /**
-   * Chooses the placement of a recovered guest from the configuration in its archive. By default, the placement in the
-   * request applies.
+   * Chooses the node, storages and bridges of a recovered guest, given the guest configuration found in its backup. By
+   * default, the values in the request are used.
    */
   readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
 }
 
-/** The result of a restore. Each source adds its own fields for scripts, as plain JSON. */
+/** The result of a restore. Each service type adds its own fields for scripts, as plain JSON. */
 export interface RestoreResult {
   /** A summary for the user of what was restored and where. */
   readonly summary: string
@@ -153,29 +165,38 @@ export interface RestoreResult {
   readonly warnings?: readonly string[]
 }
 
-/** The failure of a restore. The kind `check-failed` always means that the replica is damaged. */
+/** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */
 export interface RestoreFailure extends ReadFailure {
   /**
-   * True if the original is now in neither its old nor its new state. False if it is certainly unchanged, even by earlier
-   * attempts. Absent if this attempt changed nothing.
+   * True if the failed restore left the service partly overwritten. False if the service is certainly unchanged, even
+   * by earlier attempts. Absent if it is only known that this attempt changed nothing.
    */
   readonly isPartial?: boolean
 }
 
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
-  /** Identifies the cluster or host. Sandboxes with the same scope list the same test guests. */
+  /**
+   * Identifies the cluster or host on which test guests run, so that leftover test guests are listed only once for
+   * each.
+   */
   readonly scope: string
   /**
-   * The payload form that the hypervisor can restore without a transfer. Routine restore tests skip destinations that
-   * lack this form.
+   * The form of backup data that the hypervisor can restore directly, without uploading it first. Routine restore tests
+   * skip destinations that do not offer this form.
    */
   readonly form: PayloadForm
   /** Lists the test guests that the selected runs have left behind. */
   list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
-  /** Checks that a test guest could be examined, and inspects the original, which may be stopped or deleted. */
+  /**
+   * Checks that a restore test is possible, and collects facts about the original guest to compare the test guest with.
+   * The original may be stopped or deleted.
+   */
   prepare(): Async<OriginalGuestFacts>
-  /** Creates a test guest and marks it with the run. Removes the incomplete guest if that fails. Marks failures with `notTestable` unless the backup may be their cause. */
+  /**
+   * Restores a backup as a test guest, labeled with the run ID. If that fails, the incomplete guest is removed.
+   * Failures that cannot be the backup's fault are marked with `notTestable`.
+   */
   restore(run: string, data: BackupData, baseline: OriginalGuestFacts): Async<TestGuest>
 }
 
@@ -183,15 +204,19 @@ export interface Sandbox {
 export interface OriginalGuestFacts {
   /** The systemd units that have failed in the original guest too, as `FAILED_UNITS` prints them. */
   readonly failedUnits: readonly string[]
-  /** Why no program can run in the guest: `its guest agent is off`. */
+  /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
   readonly silent?: string
   /**
-   * Why no shell ran in the original guest; absent if one did. `refused`: the guest agent answers, but runs no shell.
-   * `untried`: the login may not use the guest agent. `unknown`: the original could not be queried, so an unresponsive
-   * test guest proves nothing.
+   * Why a shell command could not be run in the original guest. Absent if it could.
+   * - `refused`: the guest agent answers, but does not run a shell.
+   * - `untried`: the Proxmox user lacks permission to use the guest agent.
+   * - `unknown`: the original could not be queried, so an unresponsive test guest does not prove a bad backup.
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
-  /** Set if the login may not run programs in the original guest, so that its failed systemd units are unknown. */
+  /**
+   * Set if the Proxmox user lacks permission to run commands in the original guest, so its failed systemd units are
+   * unknown.
+   */
   readonly isForbidden?: true
 }
 
@@ -207,7 +232,10 @@ export interface TestGuest {
    */
   isolate(): Async<void>
   start(): Async<void>
-  /** Observes the boot of a guest in which no program can run, and returns a description of the signs of life. */
+  /**
+   * Checks from the outside that a test guest boots, for when commands cannot be run inside it. Returns a description
+   * of the activity that was observed.
+   */
   watch(signal: AbortSignal): Async<string>
   /** Runs a shell script in the guest, and returns its output. */
   execute(script: string): Async<string>

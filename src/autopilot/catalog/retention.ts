@@ -7,15 +7,19 @@ export interface RetentionRules {
   readonly timeZone: string
   readonly holds: readonly Hold[]
   /**
-   * Replicas dated after this time (ms since 1970) come from a wrong clock. Retention neither counts nor deletes them.
+   * Backups dated after this time (ms since 1970) come from a wrong clock. Retention neither counts nor deletes them.
    */
   readonly until: number
 }
 
 /**
- * Returns the replicas of one target that retention deletes. It never returns a held or protected replica, the newest intact one,
- * one that has changed and awaits a read, or one in a damaged repository that may itself be intact. Damaged replicas are counted
- * separately: they expire, but never displace good ones.
+ * Returns the backups of one service at one destination that retention deletes. These are never returned:
+ * - backups that are protected, or kept because of possible data loss
+ * - the newest intact backup
+ * - backups that were modified and have not been verified again
+ * - backups that may be intact although their repository is damaged
+ *
+ * Damaged backups are counted separately, so they expire but never displace good ones.
  */
 export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
   const {holds, retention, timeZone, until} = rules
@@ -35,8 +39,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Returns the replicas of one target that holds keep: each held backup and, if that is not usable at this target, the
- * newest earlier one.
+ * Returns the backups at one destination that a hold (an exemption from retention) keeps. If the backup named by the
+ * hold is missing or unusable there, the closest earlier usable backup is kept too.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

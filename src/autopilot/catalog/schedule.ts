@@ -23,22 +23,25 @@ export function maxBackupAge({backup, timeZone}: Schedules, now: number): number
     : backup.maxAgeMs / 1000
 }
 
-/** Returns the age in seconds at which the newest replica of a target is too old. A copy may be as old as the backups. */
+/**
+ * Returns the age in seconds at which a service's newest backup at a destination counts as too old. The limit for a
+ * copy destination is never stricter than for the primary one.
+ */
 export function maxReplicaAge(settings: Schedules, {destination, service}: Target, now: number): number {
   const ofBackups = service.maxAgeMs === undefined ? maxBackupAge(settings, now) : service.maxAgeMs / 1000
   if (destination.isPrimary) return ofBackups
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A copy is dated like its backup, which was made some time before the copy was due.
+  // A copy has the date of the original backup, so measure from the last backup that was due before the copy.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
 }
 
 /**
- * Returns how long a destination is expected to be offline, in ms. Only destinations with their own schedule or
- * `max_age` get such an allowance.
+ * Returns how long a destination may be offline without that being a problem, in ms. This is 0 unless the destination
+ * has its own `schedule` or `max_age` setting.
  */
 export function plannedOfflineMs(settings: Schedules, target: Target, now: number): number {
   const {backup, isPrimary, isSynced, schedule} = target.destination

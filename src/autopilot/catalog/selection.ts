@@ -5,10 +5,13 @@ import {assess} from './verdict.js'
 
 export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
 
-/** A replica as users see it in lists and choose it for a restore. */
+/** A stored backup, as users see it in lists and choose it for a restore. */
 export interface Backup extends Receipt {
   readonly service: string
-  /** `unverified`: not read yet, or rejected by an earlier version. `unknown`: nothing proves that the autopilot made it. */
+  /**
+   * `unverified`: the backup has not been read back yet, or an old version of homelab found it incomplete. `unknown`:
+   * nothing proves that the autopilot made the backup.
+   */
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
   readonly from?: string
@@ -16,11 +19,17 @@ export interface Backup extends Receipt {
   readonly place?: string
   /** Set if the repository is damaged, but this backup may be unaffected. */
   readonly mayBeIntact?: true
-  /** Set if the state is `unknown` for lack of a signature, and not because the destination named another origin. */
+  /**
+   * Set if the backup's state is `unknown` because it has no valid signature, rather than because it belongs to another
+   * guest or storage.
+   */
   readonly isUnsigned?: true
-  /** Set if a damaged backup is also unauthenticated, so that its state would otherwise be `unknown`. */
+  /** Set if a backup is damaged and also lacks proof that the autopilot made it. `state` can only show the damage. */
   readonly isAlsoUnknown?: true
-  /** IDs of the findings that hold the backup, or `baseline`. */
+  /**
+   * Why the backup is kept from deletion: the IDs of reported problems, or `baseline` if it is a reference for
+   * detecting gradual data loss.
+   */
   readonly heldBy?: readonly string[]
 }
 
@@ -36,7 +45,9 @@ export function shortBackupId(id: string): string {
   return /^[\da-f]{64}$/.test(id) ? id.slice(0, 8) : id
 }
 
-/** Describes a replica from the catalog as a `Backup`. Returns undefined if the replica is missing. */
+/**
+ * Converts a catalog record to a `Backup` for display. Returns undefined if the backup is gone from its destination.
+ */
 export function recordedBackup(service: string, replica: Replica): Backup | undefined {
   const {condition, isUncertain} = assess(replica)
   const backup = {...replica.receipt, service}
@@ -45,7 +56,10 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
   return {...backup, state: condition === 'intact' ? 'verified' : 'unverified'}
 }
 
-/** Describes a replica that belongs to another machine, config file or guest. The catalog does not record those. */
+/**
+ * Converts a listed backup of another machine, config file or guest to a `Backup` for display. Such backups are not in
+ * the catalog.
+ */
 export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
   const backup = {...receipt, service, from}
   if (damage?.isUncertain === true)
@@ -57,14 +71,16 @@ export function foreignBackup(service: string, {damage, isAuthentic, origin, rec
 }
 
 /**
- * Returns the requested backup, or the newest of the most trustworthy ones. Of several replicas of one backup, the first wins.
- * @param backups the closest destination first
+ * Selects the backup to restore: the one with the requested ID, or else the newest of the most trustworthy ones. If
+ * several destinations have that backup, the first in the list is used.
+ * @param backups ordered by destination, closest first
  */
 export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
   const {before = Infinity, id} = choice
   if (id !== undefined) {
     const named = backups.filter((backup) => backup.id === id || shortBackupId(backup.id) === id)
-    // Anyone who can write to the destination can plant a backup with the same short ID.
+    // Refuse an ambiguous short ID, because anyone who can write to the destination could plant a backup with the same
+    // short ID.
     const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)
     return isAmbiguous ? undefined : named.sort((a, b) => distrustRank(a) - distrustRank(b))[0]
   }
@@ -81,22 +97,22 @@ export function selectBackup(backups: readonly Backup[], choice: BackupChoice, n
   return best
 }
 
-/** True for a backup of the service itself with no known fault. */
+/** True if a backup belongs to this service, was made by this installation, and has no known fault. */
 export function isTrusted(backup: Backup): boolean {
   return distrustRank(backup) === 0
 }
 
 /**
- * True if nothing proves that the autopilot made a backup. This includes damaged backups, because a forger can also
- * damage the repository.
+ * True if nothing proves that the autopilot made a backup. Damaged backups are checked too, so that a forger cannot
+ * avoid this check by damaging the repository.
  */
 export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true
 }
 
 /**
- * True if `backup` is newer than `other`. Replicas of one run are equally old, even if a guest was backed up to each
- * storage at a different time.
+ * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if a guest was backed up
+ * to each storage at a different time.
  */
 export function isNewer(backup: Receipt, other: Receipt): boolean {
   return backup.run !== other.run && backup.time > other.time

@@ -19,9 +19,15 @@ export interface Capturer {
    * Lists the files without reading them or running hooks. Absent if the size of the data is known only after a backup.
    */
   readonly survey?: () => Async<Survey>
-  /** Returns why the `fileSet` of a capture will not work, if that can be known beforehand. Never fails. */
+  /**
+   * Returns why the files cannot be transferred individually (see `Payload.fileSet`), if that is known before the
+   * backup starts. Never fails.
+   */
   whyNoFileSet?(): Promise<string | undefined>
-  /** Lists the databases in the data, and how each would be captured now. Logs in to servers, but changes nothing. */
+  /**
+   * Lists the databases of the service, and how each would be backed up now. Logs in to database servers, but changes
+   * nothing.
+   */
   databases?(): Async<readonly DatabasePlan[]>
   /** Runs the hooks, takes dumps and freezes the service, passes the data to `use`, and always cleans up afterwards. */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
@@ -53,7 +59,10 @@ export interface CaptureContext {
   readonly run: string
   /** The intact backups of the service, newest first. */
   readonly earlier: readonly Receipt[]
-  /** The `reason` with which the previous backup was refused, if the user has now accepted that with `--accept-changes`. */
+  /**
+   * If the previous backup was refused and the user has now passed `--accept-changes`, this is the `reason` code of
+   * that refusal.
+   */
   readonly acceptedRefusal?: string
 }
 
@@ -66,14 +75,14 @@ export interface Captured<T> {
   readonly cleanupFailure?: Failure
 }
 
-/** The recovery bundle for one destination. */
+/** The recovery bundle (the configuration needed to rebuild the cluster) to store at one destination. */
 export interface BundleContent {
   /** The guests that the cluster has now, and those among them that a recovery would restore. */
   readonly vmids: {readonly existing: readonly number[]; readonly bundled: readonly number[]}
   readonly payload: Payload
-  /** A digest that changes whenever the contents of the bundle change. */
+  /** A digest that changes whenever the contents of the recovery bundle change. */
   readonly digest: string
-  /** The kinds of resources that the export of the cluster lacks. */
+  /** The kinds of resources that are missing from the exported cluster configuration. */
   readonly gaps: readonly Component[]
 }
 
@@ -94,7 +103,7 @@ export interface UncoveredItem {
   readonly line: string
 }
 
-/** Connects the jobs with the sources and destinations, which they never import. */
+/** Creates the drivers for backup sources and destinations, so that job code does not have to import them. */
 export interface Drivers {
   source(service: ServiceSettings): Source
   /** Fails with `config-invalid` if the settings name no destination that could store the service. */
@@ -107,7 +116,7 @@ export interface Drivers {
 
 export interface RestoreDemand {
   readonly service: ServiceSettings
-  /** See `Component.rootSettings`. */
+  /** The guest's settings that only root may restore, such as `usb0`. */
   readonly rootSettings: readonly string[]
 }
 
@@ -117,6 +126,9 @@ export interface Unrestorable {
   readonly settings: string
   /** Why the autopilot has no root access. */
   readonly reason: string
-  /** Set if root access may exist after all, and the login could still restore the data as a new guest. */
+  /**
+   * Set if the problem is less serious: root access may work after all, and the data can still be restored as a new
+   * guest without it.
+   */
   readonly isMinor?: true
 }

@@ -31,7 +31,7 @@ export interface ServiceStatus {
   readonly backupTime?: string
   readonly backupAgeSeconds?: number
   readonly sizeBytes?: number
-  /** The components that are not in the newest backup. */
+  /** The disks, volumes, paths or databases of the service that are not in the newest backup. */
   readonly leftOut?: readonly Component[]
   /** Warnings from the programs that made the newest backup. */
   readonly warnings?: readonly string[]
@@ -65,11 +65,11 @@ export interface CopyStatus {
   readonly problem?: string
 }
 
-/** An open finding, as `--json` and the dashboard show it. */
+/** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
 export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
   readonly nextSteps: readonly string[]
   readonly openedAt: string
-  /** The runs whose backups are held. */
+  /** The run IDs of the backups that this finding keeps from deletion. */
   readonly heldRuns?: readonly string[]
   readonly holdExpiresAt?: string
 }
@@ -169,7 +169,10 @@ export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatu
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
-/** Returns the open findings that the status of a service lists, including those about its destinations. */
+/**
+ * Returns the unacknowledged problems and notices to show in the status of a service, including those about its
+ * destinations.
+ */
 export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
   if (!service.backup) return []
   const copies = copyTargets(settings, [service])
@@ -195,8 +198,8 @@ export function findingStatus(finding: Finding, now: number): FindingStatus {
 }
 
 /**
- * Returns the latest backup, update or restore test of a service if it failed or was abandoned. A backup that was only missed has
- * not failed: it is retried, and becomes a problem by its age.
+ * Returns the latest backup, update or restore test of a service if it failed or was abandoned. A missed backup does
+ * not count as failed: it is retried, and reported only when the newest backup gets too old.
  */
 export function failedStep(state: AutopilotState, {isGone, name}: ServiceSettings): ServiceStep | undefined {
   if (isGone) return undefined
@@ -224,8 +227,8 @@ function interruptedRestore(state: AutopilotState, name: string): string | undef
 }
 
 /**
- * Describes a service whose backups survive only as copies, as after a disaster. The text names no service, because one
- * command fixes all of them.
+ * Returns the problem message for a service that has backups only at copy destinations, as after a disaster. The
+ * message does not name the service, because the same command fixes all services.
  */
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
   const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
@@ -240,7 +243,8 @@ function stepProblem(step: ServiceStep | undefined): string | undefined {
 
 function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {
   if (!isGone) return backup ? state : 'off'
-  // The backups of a deleted guest cannot be recent, and the user may delete them.
+  // For a deleted guest, old or missing backups are not a problem: no new ones can be made, and the user may have
+  // deleted them.
   return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
 }
 
@@ -268,10 +272,11 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // An `access-missing` finding without a subject concerns access to the cluster itself, not to particular guests.
+  // If a report of missing access names no guests, it is about access to the cluster itself, and applies to every
+  // service.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
-  // The findings of a destination that was removed from the config file no longer apply.
+  // Ignore problems with a destination that has been removed from the config file.
   const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
   return isConfigured && (service === name || service === ALL_SERVICES)
 }
@@ -289,7 +294,7 @@ function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined)
     }))
 }
 
-/** Describes the observations on which the verdict of the latest replica rests. */
+/** Lists the checks on which the status of the latest backup at a destination is based. */
 function evidenceOf({catalog}: CatalogView, target: Target, {evidence, newest}: TargetStatus): Evidence[] {
   const {address, seenAt} = catalog.scan(target) ?? {}
   const noun = target.destination.isPrimary ? 'backup' : 'copy'

@@ -6,9 +6,15 @@ export interface Survivor {
   readonly service: string
   /** `ok`: the service or a recently seen backup survives. `unknown`: something could not be checked. */
   readonly state: 'ok' | 'problem' | 'unknown'
-  /** False if any part of the service itself is lost; absent if its location is unknown. */
+  /**
+   * Whether the service itself survives the disaster. False if any part of it is lost, and absent if its location is
+   * unknown.
+   */
   readonly isThere?: boolean
-  /** The destination of the newest surviving replica: a name from `backup.copies`, or `backup`. */
+  /**
+   * The destination of the newest surviving backup: a name from `backup.copies`, or `backup` for the primary
+   * destination.
+   */
   readonly place?: string
   readonly time?: string
   readonly ageSeconds?: number
@@ -16,15 +22,15 @@ export interface Survivor {
   readonly problem?: string
 }
 
-/** The newest intact replica of a service at one destination. */
+/** The newest intact backup of a service at one destination. */
 export interface LocatedReplica {
   readonly destination: string
   /** Time of the backup, in ms since 1970. */
   readonly time: number
   readonly location: Location
-  /** Where the replica's password or encryption key is kept, unless a recovery kit contains it. */
+  /** Where the backup's password or encryption key is kept. Absent if it is in the printed recovery kit. */
   readonly keyLocation?: Location
-  /** Why it is not certain that the replica still exists. */
+  /** Why it is not certain that the backup still exists. */
   readonly unseen?: string
 }
 
@@ -68,7 +74,10 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
   }
 }
 
-/** Returns a machine or storage whose loss would take a service and all its backups. Undefined if there is none, or no backup. */
+/**
+ * Returns a single point of failure: a machine or storage that has both a service and all of its backups. Undefined if
+ * there is none, or if the service has no backups.
+ */
 export function singlePointOfLoss(service: Location, backups: readonly Location[]): string | undefined {
   if (backups.length === 0) return undefined
   return service.with.find((name) => backups.every((backup) => isLost(backup, name)))

@@ -7,14 +7,17 @@ import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
 import {UNSIGNED} from './selection.js'
 import {isUsable, verdict, type Verdict} from './verdict.js'
 
-/** The state of one service at one destination. The primary destination and the copies follow the same rules. */
+/**
+ * The backup status of one service at one destination. The same rules apply to the primary destination and to copy
+ * destinations.
+ */
 export interface TargetStatus {
   readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown' | 'unverified'
-  /** The newest usable replica. */
+  /** The newest usable backup. */
   readonly newest?: Receipt | undefined
-  /** Age of the newest usable replica. Absent if its date is in the future. */
+  /** Age of the newest usable backup. Absent if its date is in the future. */
   readonly ageSeconds?: number | undefined
-  /** True if the newest usable replica is too old, or if there has been none for too long. */
+  /** True if the newest usable backup is too old, or if there has been none for too long. */
   readonly isOverdue: boolean
   readonly reason?: string | undefined
   readonly evidence: readonly Observation[]
@@ -25,7 +28,7 @@ export interface CatalogView {
   readonly catalog: Catalog
 }
 
-/** Returns the status of a target from the catalog, without contacting the destination. */
+/** Returns the backup status of a service at one destination from recorded data, without contacting the destination. */
 export function targetStatus({catalog, settings}: CatalogView, target: Target, now: number): TargetStatus {
   const offlineMs = plannedOfflineMs(settings, target, now)
   let latest: Verdict | undefined
@@ -49,8 +52,8 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
       return {...facts, state: 'unknown', reason: `the newest copy ${UNSIGNED}`}
-    // A synced destination without a copy is `unknown`, because only an arriving copy proves that the backup server's
-    // sync job exists.
+    // If a backup server's own sync job fills this destination and no copy has arrived yet, the state is `unknown`.
+    // There is no other way to tell whether that job exists.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
     return {...facts, state: mayExist ? 'unknown' : 'missing', reason: scan?.failure?.message}
   }

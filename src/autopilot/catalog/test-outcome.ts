@@ -2,13 +2,17 @@ import type {Failure} from '../../domain/failure.js'
 import {isUnreachableFailure} from '../settings/run.js'
 import type {AutopilotState, ServiceStep} from '../state/state.js'
 
-// A restore test passes, fails, or is not testable. It fails only with evidence about the backup itself.
+// A restore test passes, fails, or is not testable. It counts as failed only if there is evidence that the backup
+// itself is at fault.
 
 /** `details.reason` of a restore test that could not run. */
 const NOT_TESTABLE = 'not-testable'
 export const NOT_TESTABLE_PREFIX = 'not testable: '
 
-/** Failure kinds caused by the login, the cluster or this machine. They say nothing about the backup under test. */
+/**
+ * Failure kinds caused by credentials, the cluster or this machine. If a restore test fails with one of these, that
+ * says nothing about the backup.
+ */
 const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
   'authentication',
   'certificate-changed',
@@ -31,8 +35,8 @@ const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
 ])
 
 /**
- * Marks the failure of a restore test as unrelated to the backup. An outage keeps its original reason, so that the test
- * is retried.
+ * Marks the failure of a restore test as unrelated to the backup. Failures caused by an unreachable host are left
+ * unchanged, so that the test is retried.
  */
 export function notTestable(failed: Failure): Failure {
   return isUnreachableFailure(failed) ? failed : {...failed, details: {...failed.details, reason: NOT_TESTABLE}}

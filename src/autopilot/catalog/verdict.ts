@@ -1,24 +1,24 @@
 import type {Damage, Measurement, Observation, Receipt, Replica} from './records.js'
 
 /**
- * The condition of a replica's data, as derived from its observations.
+ * The condition of a stored backup, as derived from the results of checking it.
  * - `unread`: found at the destination, but not read since the state database was created.
  * - `changed`: modified or temporarily missing since it was last read.
- * - `rejected`: readable, but an old version of homelab without a catalog found it incomplete.
+ * - `rejected`: readable, but an old version of homelab found it incomplete.
  */
 export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'rejected' | 'unread'
 
 export interface Assessment {
   readonly condition: Condition
-  /** Why the replica is not intact. */
+  /** Why the backup is not intact. */
   readonly reason?: string
-  /** Set if the replica is in a damaged repository, but may itself be intact. */
+  /** Set if the backup is in a damaged repository, but may itself be intact. */
   readonly isUncertain?: true
-  /** True if the replica must be read to find out whether it is intact. */
+  /** True if the backup must be read to find out whether it is intact. */
   readonly needsRead: boolean
-  /** When the replica was last read, in ms since 1970; 0 for never. */
+  /** When the backup was last read, in ms since 1970; 0 for never. */
   readonly readAt: number
-  /** The observation that determined the condition of the replica. */
+  /** The check result that determined the condition of the backup. */
   readonly cause?: Observation
 }
 
@@ -27,11 +27,14 @@ export interface Verdict extends Assessment {
   readonly evidence: readonly Observation[]
 }
 
-/** A replica that was last seen longer ago than this may no longer exist. The daemon scans four times an hour. */
+/**
+ * If a backup has not been seen at its destination for this long, its state becomes unknown. The daemon lists the
+ * destinations four times an hour.
+ */
 const MAX_SCAN_AGE_MS = 3_600_000
 
 /**
- * Decides the state of a replica. This is the only function that does, so that status, alerts, retention and restores
+ * Decides whether a stored backup is ok. No other function decides this, so that status, alerts, retention and restores
  * always agree.
  * @param offlineMs how long the destination may be offline as planned, such as a USB disk that is connected once a week
  */
@@ -48,14 +51,17 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
   return {...assessment, evidence, state: 'unknown', reason: failed?.message ?? 'the backup was not checked recently'}
 }
 
-/** True if nothing is known to be wrong with a replica, so that a restore or a copy may use it. Both check what they read. */
+/**
+ * True if nothing is known to be wrong with a backup, so that it may be restored or copied. Unverified backups qualify,
+ * because restores and copies verify the data as they read it.
+ */
 export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
   return condition === 'intact' || condition === 'unread' || condition === 'changed'
 }
 
 /**
- * Derives the condition of a replica from its observations, regardless of their age. Only a read that matches the
- * receipt clears damage.
+ * Derives the condition of a backup from its check results, regardless of their age. A damaged backup counts as intact
+ * again only after a read that matches its recorded size and checksum.
  */
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
@@ -77,7 +83,8 @@ export function assess({observations, receipt}: Replica): Assessment {
 
     if (observation.kind === 'listed') {
       const isRewritten = fingerprint !== undefined && fingerprint !== observation.fingerprint
-      // A repository stops listing the damage when a later backup has stored the lost data again.
+      // A deduplicating repository can heal: if a later backup stores the lost data again, the damage is no longer
+      // reported.
       const isRepaired = data.condition === 'damaged' && listedDamage !== undefined
       data = afterListing(data, receipt, observation, isRewritten || isRepaired || missing !== undefined)
       listedDamage = observation.damage
@@ -96,8 +103,8 @@ export function assess({observations, receipt}: Replica): Assessment {
 }
 
 /**
- * Returns the newest replica that may be the parent of an incremental backup. Replicas from before wrong contents were
- * discovered do not qualify.
+ * Returns the newest intact backup that an incremental backup may be based on. If a backup was found to have wrong
+ * contents, all backups made before that discovery are ruled out.
  */
 export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
@@ -128,7 +135,8 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
   const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
   if (damage !== undefined) return damaged(damage, read, read.at)
-  // The API of a Proxmox storage reports only the size, which cannot disprove a wrong checksum.
+  // The Proxmox storage API reports only the size of a backup. A correct size is not enough to clear an earlier
+  // checksum mismatch.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
   const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
   if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}

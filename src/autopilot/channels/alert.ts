@@ -5,13 +5,16 @@ import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from '../se
 interface AlertText {
   /** The service, node or other subject of the alert. The title starts with this name. */
   readonly name: string
-  /** The rest of the title, such as `backup failed`. Default: the title of the event. */
+  /** The part of the alert title after the name, such as `backup failed`. Default: the standard title of the event. */
   readonly title?: string
-  /** The reason for the alert. The outbox adds the start time and the next step. */
+  /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
   readonly body: string
-  /** Overrides the topic of the event, so that `service_recovered` can resolve a problem of any topic. */
+  /**
+   * Overrides the event's problem category, so that the `service_recovered` event can resolve a problem of any
+   * category.
+   */
   readonly topic?: Topic
-  /** Identifies a problem whose name can change. Default: the name. */
+  /** A stable ID for a problem whose display name can change. By default, the name is the ID. */
   readonly id?: string
   /** When the problem or recovery began, in ms since 1970. Default: now. */
   readonly since?: number
@@ -20,11 +23,16 @@ interface AlertText {
 export interface ProblemAlert extends AlertText {
   readonly event: ProblemEvent
   readonly nextStep: NextStep
-  /** Default: the severity of the event. */
+  /** The alert's severity. By default, it is determined by the event. */
   readonly severity?: Severity
-  /** A consequence, such as missed backups. Reminders and the recovery notification repeat it. */
+  /**
+   * A consequence of the problem, such as missed backups. It is repeated in reminders and in the recovery notification.
+   */
   readonly impact?: string
-  /** The monitored name of an outage that caused this problem, such as `node pve2`. The alert waits until that outage is over. */
+  /**
+   * The name of the item whose outage caused this problem, such as `node pve2`. This alert is postponed until that
+   * outage is over.
+   */
   readonly outage?: string | undefined
 }
 
@@ -34,10 +42,15 @@ export interface GoodNews extends AlertText {
   readonly nextStep?: NextStep
 }
 
-/** The only input that the outbox accepts. A problem without a next step does not compile. */
+/**
+ * An alert that can be queued for sending. The type requires every alert about a problem to suggest a command to run.
+ */
 export type Alert = GoodNews | ProblemAlert
 
-/** Returns a next step such as `To see more: homelab doctor`. Every word is quoted for the shell, so names from servers are safe. */
+/**
+ * Builds the command suggestion for an alert, such as `To see more: homelab doctor`. Every word is quoted for the
+ * shell, so names from servers are safe.
+ */
 export function nextStep(purpose: string, ...words: readonly string[]): NextStep {
   return `${purpose}: ${shellLine(['homelab', ...words])}` as NextStep
 }
@@ -57,17 +70,21 @@ export function stateAlert(body: string): ProblemAlert {
   return {event: 'disk_space_warning', name: 'state of the autopilot', title: 'cannot be saved', body, nextStep: step}
 }
 
-/** One word as `shellWord` writes it: plain, or in single quotes. Punctuation at the end of a plain word belongs to the sentence. */
+/**
+ * Matches one shell argument, either plain or in single quotes. Punctuation at the end of a plain argument is treated
+ * as part of the surrounding sentence.
+ */
 const WORD = String.raw`(?:[\w@%+=:,./-]*[\w@%+=/-]|'[^'\n]*'(?:\\''[^'\n]*')*)`
 const SINGLE_COMMAND = new RegExp(String.raw`^: homelab(?: ${WORD})+(?=$|\n|\.(?:\s|$))`)
 
 /**
- * Splits advice for the terminal, such as the hint of a failure, into explanations and a next step. The first suggestion becomes the
- * step if it is a single `homelab` command. All other sentences with `homelab` commands are dropped, including pipes and loops.
- * Never pass text from a server or guest, which could suggest a harmful command.
+ * Converts an error hint that was written for the terminal into alert text and one suggested command. The hint's first
+ * suggestion is used if it is a single `homelab` command. All other sentences with `homelab` commands are dropped,
+ * including pipes and loops. Never pass text from a server or guest, which could suggest a harmful command.
  */
 export function splitAdvice(advice: string): {readonly explanations: string[]; readonly step?: NextStep} {
-  // Only the first suggestion counts, because a later one could be part of a quoted name.
+  // Use only the first command that the hint suggests. A later match could be part of a quoted name, and not a real
+  // suggestion.
   const start = advice.indexOf(': homelab ')
   const [command] = (start === -1 ? null : SINGLE_COMMAND.exec(advice.slice(start))) ?? []
   if (command === undefined) return {explanations: explanationsIn(advice)}
@@ -85,7 +102,10 @@ function explanationsIn(text: string): string[] {
   return sentencesOf(text).filter((sentence) => !/\bhomelab [a-z]/.test(sentence))
 }
 
-/** Returns the body and next step of an alert about a failure. The fallback applies if the hint suggests no single command. */
+/**
+ * Returns the text and the suggested command for an alert about a failure. `fallback` is suggested if the failure's
+ * hint does not contain a suitable command.
+ */
 export function describeFailure(
   {hint = '', message}: {readonly message: string; readonly hint?: string | undefined},
   fallback: NextStep,

@@ -5,7 +5,10 @@ import {sendWith} from './command.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {textWithLink, withoutMentions} from './formatting.js'
 
-/** Apprise has no common priority option. Each target service derives its icon, color or urgency from the notification type. */
+/**
+ * Maps alerts to Apprise notification types. Apprise has no priority option, so the receiving service derives its icon,
+ * color or urgency from the type.
+ */
 const TYPES = {critical: 'failure', warning: 'warning', info: 'info'}
 
 export const apprise = channelKind({

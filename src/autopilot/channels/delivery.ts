@@ -25,7 +25,8 @@ export class Delivery {
 
   newId(): string {
     const {state, timing} = this.autopilot
-    // Mixing in the last row number keeps notification IDs unique even if the random numbers repeat.
+    // Mix the row number of the latest notification into the new ID, so that IDs stay unique even if the random numbers
+    // repeat.
     const offset = state.messages.last() * GOLDEN
     let digit = 0
     return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
@@ -45,7 +46,10 @@ export class Delivery {
     }
   }
 
-  /** Builds the message for notifications. Suggested commands get `--file` if the config file is not at a default path. */
+  /**
+   * Builds one message from notifications. If the config file is not at a default path, `--file` is added to the
+   * suggested commands.
+   */
   message(id: string, notifications: readonly Notification[]): Message {
     const {installation, settings} = this.autopilot
     const withFile = (text: string): string => withConfigFile(text, installation.customFile)
@@ -77,7 +81,8 @@ export class Delivery {
       // A message that reached some of its recipients counts as sent, so that they do not get it twice.
       if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
       else if (sent.isErr()) {
-        // If no attempt can have arrived, clear the message ID, so that the next attempt may merge these alerts into a digest.
+        // If the message has certainly not been delivered, clear its ID. The next attempt is then free to merge these
+        // alerts with others into a digest.
         const isNew = notifications.every(({message: earlier}) => earlier === undefined)
         if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
         const waiting = due.map((notification) => notification.id)

@@ -10,9 +10,9 @@ import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {SubjectChange} from '../state/messages.js'
 
-/** The last notification that a channel received about a subject, such as the health of one service. */
+/** The last notification that a channel received about one problem, such as the health of a service. */
 export interface LastReceived {
-  /** Time of the newest event that the notification covered. */
+  /** Time of the newest event that the notification reported. */
   readonly at: number
   /** When the notification was delivered, which can be long after it was queued. */
   readonly sentAt: number
@@ -23,7 +23,7 @@ export interface LastReceived {
 
 export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'nextStep' | 'severity' | 'text' | 'title'> {
   readonly phase: Phase
-  /** The event that opened the problem. */
+  /** The event with which the problem began, such as a failed backup. */
   readonly begun: NotificationEvent
 }
 
@@ -31,17 +31,29 @@ export interface AlertRules {
   readonly cooldownMs: number
   /** Formats a time with its time zone. */
   timeText(time: number): string
-  /** The next step for problems that an earlier version recorded without one. */
+  /** The command to suggest in an alert if the stored problem has none, because an earlier version recorded it. */
   readonly remedy: string
 }
 
-/** A problem that starts this many times within the alert cooldown is reported once, as unstable. */
+/**
+ * If a problem recurs this many times within the alert cooldown (the minimum time between alerts), a single "unstable"
+ * alert is sent instead of one each time.
+ */
 const UNSTABLE_COUNT = 3
-/** An unstable service counts as stable again after this fraction of the alert cooldown without a change. */
+/**
+ * A service that kept going up and down counts as stable again once its state has not changed for a while. That time is
+ * this fraction of the alert cooldown.
+ */
 const STABLE_FRACTION = 1 / 4
-/** Number of alert cooldowns before the first reminder of an outage. The gap between reminders then doubles, up to one day. */
+/**
+ * The first reminder of an ongoing outage is sent after this multiple of the alert cooldown. The gap between reminders
+ * then doubles, up to one day.
+ */
 const REMINDER_COOLDOWNS = 4
-/** A problem that was resolved before its alert could be delivered is still reported if it started within this time. */
+/**
+ * A problem may be resolved before its alert can be delivered. It is still reported if it began no longer ago than
+ * this, in ms.
+ */
 const LATE_REPORT_MS = 3 * DAY_MS
 /** A backup that keeps failing for the same reason is reported again after this time. */
 const REPEAT_MS = 7 * DAY_MS
@@ -52,9 +64,9 @@ const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === 
 const reasonOf = ({text}: SubjectChange): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
 /**
- * Returns the notification that brings a channel up to date on one subject, or undefined if none is due.
- * @param recorded the events of the subject, oldest first
- * @param last the last notification that the channel received about the subject
+ * Returns the notification that a channel is due to get about one problem, or undefined if the channel is up to date.
+ * @param recorded the problem's events, oldest first
+ * @param last the last notification that the channel received about the problem
  */
 export function dueMessage(
   recorded: readonly SubjectChange[],
@@ -62,7 +74,8 @@ export function dueMessage(
   now: number,
   {cooldownMs, remedy, timeText}: AlertRules,
 ): DueMessage | undefined {
-  // A timestamp in the future comes from a clock that was ahead. Treat it as older than the cooldown.
+  // An event that is dated in the future comes from a wrong clock. Treat it as old, so that it does not suppress new
+  // alerts.
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
   const turns = recorded.map((turn) => ({...turn, at: past(turn.at)}))
   const sent = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
@@ -91,7 +104,8 @@ export function dueMessage(
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }
-  // A `doctor` finding may have existed long before it was found, so the alert does not claim a start time.
+  // For a problem that `homelab doctor` detected, say when it was found rather than since when it exists, because it
+  // may be much older.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`
   const texts = problems.map(({text}) => text)
 

@@ -51,8 +51,8 @@ export const email = channelKind({
     const content = await mail.build()
     let isTransmitted = false
     /**
-     * Yields the email body. Nodemailer reads the body only after the SMTP server has accepted the sender and
-     * recipients.
+     * Yields the email body on demand. Nodemailer reads it only after the SMTP server has accepted the sender and
+     * recipients, which shows that transmission has begun.
      */
     function* readBody(): Generator<Buffer> {
       isTransmitted = true
@@ -76,7 +76,8 @@ export const email = channelKind({
 
 /**
  * Connects to an SMTP server, verifies its certificate, logs in, and then runs `work`.
- * @param isTransmitted returns true once the email body has been transmitted, so that a later error may still mean delivery
+ * @param isTransmitted returns true once the email body has been sent; after that, the email may have been delivered
+ * even if an error occurs
  */
 async function connected(
   server: MailServer,

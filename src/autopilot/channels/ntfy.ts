@@ -30,8 +30,8 @@ export const ntfy = channelKind({
 })
 
 /**
- * True if an ntfy server is on the local network and gets no credentials. A self-signed certificate is accepted from
- * such a server.
+ * True if an ntfy server is on the local network and no credentials are sent to it. A self-signed certificate is
+ * accepted from such a server.
  */
 function isOpen(url: string, token: string | undefined): boolean {
   const {hostname, username} = new URL(url)

@@ -21,9 +21,15 @@ const LEASE_MS = 120_000
 const KEPT_MS = 72 * 3_600_000
 /** A notification server may answer "try again later" for this long before its channel is reported as failed. */
 const BUSY_MS = 15 * 60_000
-/** Limit on the passes of one delivery. Sending can queue further alerts, such as an alert about a failed channel. */
+/**
+ * Maximum number of passes over the alert queue in one delivery. Several are needed because sending can queue further
+ * alerts, such as one about a failed channel.
+ */
 const MAX_ROUNDS = 5
-/** After an outage ends, alerts about the problems that it caused wait this long, so that missed backups can catch up. */
+/**
+ * How long to keep postponing alerts about the side effects of an outage after it has ended, in ms. This gives missed
+ * backups time to catch up.
+ */
 const CATCH_UP_MS = 30 * 60_000
 const DEFAULT_STEP = nextStep('To see more', 'autopilot', 'status')
 
@@ -38,8 +44,9 @@ export class Outbox {
   }
 
   /**
-   * Records an alert. Call this in the same transaction that records the reason for the alert, so that a crash cannot lose it.
-   * `dueMessage` decides when problems and recoveries are sent. Other alerts are queued at once.
+   * Records an alert. Call this in the same transaction that records the reason for the alert, so that a crash cannot
+   * lose it. One-time announcements are queued at once. For problems and recoveries, `dueMessage` decides when to send
+   * them.
    */
   queue(alert: Alert): void {
     const {settings, state, timing} = this.autopilot
@@ -52,7 +59,8 @@ export class Outbox {
     let informed: readonly Channel[] = []
     if (!isOver(known) || !isEnd) {
       const {impact: effect, nextStep: step, outage, severity} = alert as Partial<ProblemAlert>
-      // If the given outage has a cause of its own, such as a lost quorum, the user gets an alert about that cause instead.
+      // Attribute the problem to the root cause of the outage, such as a lost quorum, because that is what the user
+      // gets an alert about.
       const root = outage && (this.autopilot.health.last().get(outage)?.cause?.name ?? outage)
       const turn: SubjectChange = {
         at: nextAfter(known.turns.at(-1), timing.now()),
@@ -64,7 +72,8 @@ export class Outbox {
       informed = this.settle(isEnd ? this.resolved(subject) : subject)
     }
 
-    // Channels that subscribe to successes get every success, even if no problem was open.
+    // Notification channels that subscribe to successes are notified of every success, not only of those that resolve a
+    // problem.
     const others = settings.channels.filter((channel) => !informed.includes(channel))
     if (isEnd && !isFailureEvent(event)) this.announce(alert, others)
   }
@@ -144,7 +153,7 @@ export class Outbox {
   }
 
   /**
-   * True if an alert should wait for its run to end, so that failures with the same cause become one message.
+   * True if an alert should wait until its job has finished, so that failures with the same cause become one message.
    * The wait is limited to a quarter of the alert cooldown.
    */
   private waitsForRun(topic: Topic, {name, turns}: Subject): boolean {
@@ -155,14 +164,14 @@ export class Outbox {
   }
 
   /**
-   * True if the channel gets an alert about the outage that caused a problem, so the problem needs no alert of its own yet.
-   * A problem that outlasts the outage by `CATCH_UP_MS` is reported normally.
+   * True if a problem's alert is postponed, because the channel already gets an alert about the outage that caused it.
+   * If the problem persists for `CATCH_UP_MS` after the outage, it is reported normally.
    */
   private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
     const {outage} = turns.findLast(({event}) => kindOfEvent(event).isEnd !== true) ?? {}
     if (outage === undefined || this.mutedUntil(outage) !== undefined) return false
-    // The next health checks will either confirm or clear the outage.
+    // The suspected outage is not confirmed yet. Postpone the alert until the next health checks confirm or clear it.
     if (health.last().get(outage)?.state === 'failing') return true
     const events = state.messages.subject(`health ${outage}`)?.turns ?? []
     const last = events.at(-1)
@@ -178,7 +187,7 @@ export class Outbox {
   }
 
   /**
-   * Updates each channel's queued notification about a subject, so that no outdated alert is sent.
+   * Updates each channel's queued notification about a problem, so that no outdated alert is sent.
    * @returns the channels that will get a recovery notification
    */
   private settle(subject: Subject): readonly Channel[] {
@@ -228,7 +237,10 @@ export class Outbox {
     return mutes.get(name) ?? mutes.get(name.split(' ')[0] ?? '')
   }
 
-  /** Ends an open-ended mute when its problem is resolved. A problem whose alert was withheld gets no recovery notification either. */
+  /**
+   * Handles a resolved problem. Unmutes the service if it was muted until its recovery. If the problem's alert was
+   * never sent, the recovery notification is dropped too.
+   */
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot
     const until = this.mutedUntil(subject.name)
@@ -250,7 +262,8 @@ export class Outbox {
       .waiting(0)
       .some((queued) => queued.channel === channel.name && queued.createdAt < since)
     if (failed?.details?.['isBusy'] === true && !isOverdue) return
-    // A rejected email recipient is a separate problem, so that the same channel can report it to its other recipients.
+    // Track a rejected email recipient separately from a failed channel, so that the email channel can still report the
+    // problem to its other recipients.
     const isPartial = failed?.kind === 'partial'
     const step = nextStep('To test the channel', 'autopilot', 'notify', channel.name)
     state.transaction(() => {
@@ -275,7 +288,10 @@ export class Outbox {
 const nameOf = ({name}: Channel): string => `channel ${name}`
 const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
-/** Returns a timestamp for a new event that sorts after the previous event, unless the previous timestamp is in the future. */
+/**
+ * Returns the timestamp for a new alert event: the current time, adjusted to be later than the previous event. A
+ * previous event that is dated in the future is ignored.
+ */
 function nextAfter(last: SubjectChange | undefined, now: number): number {
   return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)
 }
@@ -286,7 +302,10 @@ function lastReceived(notification: StoredNotification | undefined): LastReceive
   return {at: seen, phase, sentAt: sentAt ?? createdAt, isCertain: sentAt !== undefined && !isDoubtful}
 }
 
-/** Applies a channel's `on` setting. A channel that subscribes to a problem also gets its recovery. */
+/**
+ * Applies a notification channel's event filter (its `on` setting). A channel that subscribes to a problem also gets
+ * its recovery.
+ */
 function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived | undefined): DueMessage | undefined {
   if (due === undefined) return undefined
   const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))

@@ -16,7 +16,7 @@ const BUSY: ReadonlySet<number> = new Set([429, 503])
 
 /**
  * Posts JSON to a URL, which may contain credentials. Redirects are not followed, because they could leak the
- * credentials to another server. Fails with the same kinds as `ask`.
+ * credentials to another server. Fails with `refused`, `outcome-unknown` or `unreachable`, like `sendRequest`.
  */
 export function post(
   url: string,
@@ -105,7 +105,7 @@ async function errorInBody(response: IncomingMessage, keys: readonly string[]): 
     const excerpt = redact(String(reason ?? 'no reason given'), keys).slice(0, MAX_REASON)
     return success === false ? `the server reported an error: ${excerpt}` : undefined
   } catch {
-    // Most servers respond with plain text, which carries no error to report.
+    // Most notification servers respond with plain text instead of JSON. Such a response has no error field to report.
     return undefined
   }
 }

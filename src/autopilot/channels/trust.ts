@@ -23,8 +23,8 @@ export interface Trust {
 }
 
 /**
- * Returns TLS options that skip Node's own certificate check. The caller must verify the certificate with `distrust`
- * before it sends data.
+ * Returns TLS options that skip Node's own certificate check. The caller must verify the certificate itself, by calling
+ * `certificateError` before it sends data.
  */
 export function tlsOptions({ca_file: file}: Trust): ConnectionOptions {
   return {rejectUnauthorized: false, ...(file !== undefined && {ca: fs.readFileSync(file)})}
@@ -55,7 +55,7 @@ export class UntrustedCertificate extends Error {}
 /**
  * Connects to the server of a URL and verifies its certificate, without sending data. Aborting the signal closes the
  * socket.
- * @throws `Distrust` for an untrusted certificate, or the socket's error
+ * @throws `UntrustedCertificate` for an untrusted certificate, or the socket's error
  */
 export async function connectVerified(
   {hostname, port, protocol}: URL,

@@ -10,8 +10,8 @@ import {slack} from './slack.js'
 import {telegram} from './telegram.js'
 
 /**
- * Values of the webhook's `format` setting. These services now have their own channel types, but older config files
- * still use `format`.
+ * Legacy values of the webhook's `format` setting. Each now has its own notification channel type, but older config
+ * files still use `format`.
  */
 export const FORMATS = {slack, discord, telegram, gotify}
 

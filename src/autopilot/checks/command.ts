@@ -27,7 +27,8 @@ const NOT_PERMITTED = /permission denied|not permitted|access denied|host key ve
 export interface CommandCheck extends HealthCheck {
   readonly command: readonly string[]
   /**
-   * The outputs with which the health check passes, regardless of the exit code. Default: any output with exit code 0.
+   * If set, the health check passes when its command prints one of these outputs, regardless of the exit code. By
+   * default, it passes on exit code 0.
    */
   readonly outputs?: readonly string[]
   readonly host?: RemoteHost
@@ -73,8 +74,8 @@ export const command: CheckKind = {
 }
 
 /**
- * Describes the failure of a check program. A missing program or a permission error means "cannot be checked", not
- * "down".
+ * Describes why a health check's program failed. A missing program or a permission error is reported as "cannot be
+ * checked", because the service itself may be up.
  */
 export function problemOf({kind, message}: Failure): string {
   return kind === 'not-supported' || NOT_PERMITTED.test(message) ? CANNOT_CHECK + message : message

@@ -18,7 +18,9 @@ export const docker: CheckKind = {
   }),
 }
 
-/** Returns the command check that passes while a container is running and is not unhealthy. */
+/**
+ * Returns a health check that passes while a Docker container is running and Docker does not report it as unhealthy.
+ */
 export function containerCheck(container: string) {
   return {
     type: command.type,

@@ -22,7 +22,7 @@ export interface InsideCheck {
 export interface ComponentResult {
   readonly name: string
   readonly problem?: Problem
-  /** True if the component has no new result yet, so that it keeps its previous state. */
+  /** True if the component, such as a disk, has no new check result yet. It then keeps its previous health state. */
   readonly isPending?: boolean
 }
 
@@ -41,7 +41,7 @@ export interface HealthCheckContext {
   readonly signal: AbortSignal
   /** Lets the health checks of several guests share one login to their hypervisor. */
   readonly autopilot?: Autopilot | undefined
-  /** Returns the last report that a user's script sent to the push URL of a service. */
+  /** Returns the last status report that a user's script sent to the service's push (check-in) URL. */
   lastReport(service: string): Report
 }
 
@@ -62,8 +62,8 @@ export interface CheckKind {
   /** The settings of the check type. Absent for built-in checks, which users cannot list in the config file. */
   readonly settings?: CheckSettings
   /**
-   * Converts the settings from the config file to a health check. A `type` in the result switches to that check type.
-   * Default: no conversion.
+   * Converts the settings from the config file to a health check. If the result has a `type` field, the check is run as
+   * that type. By default, the settings are used as they are.
    */
   read?(settings: object, service: CheckedService): object
   /** True if the health check starts external programs. Only a limited number of such checks run at the same time. */
@@ -74,20 +74,20 @@ export interface CheckKind {
    */
   hostOf?(check: HealthCheck): string
   /**
-   * Returns the server that the health check queries indirectly, such as a DNS server. Every network check must
-   * implement this method or `hostOf`.
+   * Returns the server that the health check sends its query to, if that is not the host being checked. An example is a
+   * DNS server. Every network check must implement this method or `hostOf`.
    */
   serverOf?(check: HealthCheck): string
   /**
-   * Returns the check's target for display in the dashboard. The result omits URL passwords, query strings and command
-   * arguments, which may be secret.
+   * Returns the address or command that the health check tests, for display in the dashboard. Omits URL passwords,
+   * query strings and command arguments, which may be secret.
    */
   targetOf(check: HealthCheck): string | undefined
   /** Runs the health check, and returns the problem that it found. */
   find(check: HealthCheck, means: HealthCheckContext): Promise<Problem>
   /**
-   * Checks components such as disks, each of which gets its own alerts. Returns undefined if their health is unknown at
-   * the moment.
+   * Checks the parts of a service, such as its disks, each of which gets its own alerts. Returns undefined if their
+   * health is unknown at the moment.
    */
   components?(check: HealthCheck, programs: Programs): Promise<readonly ComponentResult[] | undefined>
   /**

@@ -29,7 +29,8 @@ export async function probe(
 }
 
 /**
- * Asks the simulator for the result of a check on a non-loopback host. Returns undefined if the real check should run.
+ * When the cluster simulator is in use, asks it for the result of a health check. Returns undefined if the real check
+ * should run instead, for example for a loopback address.
  */
 function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
   const kind = kindOf(check)
@@ -61,8 +62,8 @@ export function insideCheck(check: HealthCheck): InsideCheck | undefined {
 }
 
 /**
- * True if a health check can be redirected to a Compose project in a restore test. Other check types would reach the
- * live project instead.
+ * True if a health check can be pointed at the temporary copy of a Compose project during a restore test. Other check
+ * types would test the live project by mistake.
  */
 export function isProjectCheck({type}: HealthCheck): boolean {
   return type === 'http' || type === 'tcp'

@@ -15,7 +15,7 @@ const settings = {
 }
 type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonly intervalMs: number}
 
-/** A health check that passes if a user's script has requested the service's push URL recently. */
+/** A health check that passes if a user's script has recently checked in, by requesting the service's push URL. */
 export const push: CheckKind = {
   type: 'push',
   description:
@@ -33,7 +33,7 @@ export const push: CheckKind = {
   },
 }
 
-/** Returns the names of the services that have a push check. */
+/** Returns the names of the services that have a push check, which waits for a user's script to check in. */
 export function pushServices({monitoring}: AutopilotSettings): string[] {
   return monitoring.services.flatMap(({checks, name}) => (checks.some(({type}) => type === push.type) ? name : []))
 }

@@ -1,7 +1,7 @@
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 
-/** The last request that a user's script sent to a push URL. */
+/** The last check-in of a user's script, which it made by requesting a service's push URL. */
 export interface Report {
   readonly agoMs: number
   readonly isGood: boolean
@@ -20,8 +20,8 @@ export class PushReports {
   }
 
   /**
-   * Returns the last report for a service. If there is none, or its timestamp is in the future, the waiting time starts
-   * now.
+   * Returns the last check-in that a user's script sent for a service. If there is none, or it is dated in the future,
+   * a check-in is recorded now to start the timeout.
    */
   last(service: string): Report {
     const {state, timing} = this.autopilot

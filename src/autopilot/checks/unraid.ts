@@ -40,8 +40,8 @@ export function arrayProblem({array, disks}: ServerState): Problem {
 }
 
 /**
- * Returns the health of each Unraid disk and of the last parity check. Returns undefined for a stopped array, which
- * hides disk errors and would look like a recovery.
+ * Returns the health of each Unraid disk and of the last parity check. Returns undefined if the array is stopped. A
+ * stopped array reports no disk errors, so failed disks would seem to have recovered.
  */
 export function componentsOf({array, disks, parityCheck}: ServerState): ComponentResult[] | undefined {
   if (array !== 'started') return undefined

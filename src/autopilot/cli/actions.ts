@@ -23,7 +23,9 @@ import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updateP
 interface Engine extends Omit<RestoreEngine, 'command'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
-  /** ` --file FILE` for suggested commands, or an empty string. */
+  /**
+   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
+   */
   readonly fileWords: string
 }
 
@@ -38,7 +40,10 @@ const MUTES = [
 const RELEASE_WARNING =
   'The retention policy may delete a released backup after the next backup. Restore anything that you still need first.'
 
-/** Returns the dashboard actions for a service. Each action's plan uses the same text as the equivalent CLI command. */
+/**
+ * Returns the actions that the dashboard offers for a service. Each action is previewed with the same text as the
+ * equivalent CLI command.
+ */
 export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record<string, Action>> {
   const command = (...words: readonly string[]): string =>
     shellLine(['homelab', 'autopilot', ...words]) + engine.fileWords
@@ -135,7 +140,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   }
 }
 
-/** Returns the dashboard action that acknowledges one finding of a service, as `autopilot ack` does. */
+/** Returns the dashboard action that acknowledges a reported problem of a service, like the `autopilot ack` command. */
 function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly string[]) => string): Action {
   const candidates = (service: ServiceSettings): Finding[] =>
     openFindingsOf(autopilot, service).filter((finding) => canAcknowledge(finding))

@@ -75,8 +75,8 @@ export async function chosenBackup(context: BackupCommand): Promise<Backup> {
 }
 
 /**
- * Like `chosenBackup`, but offers a held backup, because the newest backup may already lack the data that the user
- * wants to restore.
+ * Chooses the backup to restore. By default this is the newest one, but it may already lack the data that the user
+ * wants. So if an older backup was kept because of suspected data loss, that one is offered too.
  * @param mayAsk false to use the newest backup with a warning, even on a terminal
  */
 export async function backupToRestore(context: BackupCommand, mayAsk: boolean): Promise<Backup> {
@@ -96,7 +96,8 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
     command.note(`held backup:   ${datedId(backup)}`)
     const question = `Restore the held backup ${backup.id} instead of the newest one?`
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
-    // A copy has a different ID than the primary backup, so with --from the held backup is selected by time.
+    // With `--from`, select the older backup by its time instead of its ID, because a copy at another destination has a
+    // different ID.
     const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
     return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
   }
@@ -110,8 +111,8 @@ async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Ba
 }
 
 /**
- * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies, unless the
- * flags select a specific replica. Never falls back to an older backup.
+ * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies at other
+ * destinations, unless the flags select a specific one. Never falls back to an older backup.
  */
 export function withCopies<T>(
   {autopilot, command, flags, service}: BackupCommand,
@@ -145,7 +146,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   const planFrom = (backup: Backup) =>
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
-  // Planning reads only the backup's file list, so damage may first appear here, when the data is read.
+  // Damage in the backup may first show up here, when the data is read. Planning the restore only read the list of
+  // files.
   const apply = (): Async<ChosenFile> =>
     withCopies(context, planned.backup, (backup) =>
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
@@ -161,8 +163,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
 }
 
 /**
- * Performs a restore that `RestoreRuns.preview` has accepted. Prints its warnings, except those already `shown` with
- * the plan.
+ * Performs a restore that has already been planned and checked. Prints its warnings, except those that were already
+ * `shown` with the plan.
  */
 export function performRestore(
   {autopilot, command, service}: RestoreCommand,

@@ -11,9 +11,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 
 /**
- * Returns the connection settings for the cluster in a config file. With `hypervisor.host`, the certificate and any
- * missing login come from a saved context for the same server. Fails with `config-invalid` if there is no such context,
- * or with the failure from loading the context or password.
+ * Returns the connection settings for the cluster that a config file names. If the file sets `hypervisor.host`, the
+ * certificate and any missing login come from a saved context (connection profile) for that server. Fails with
+ * `config-invalid` if there is no such context, and passes on errors from loading the context or password.
  * @param typed the value of `--context`
  */
 export async function clusterContext(
@@ -55,7 +55,7 @@ export async function clusterContext(
 }
 
 /**
- * Removes the environment variables that override a context's endpoints and certificate, because they may be meant for
+ * Removes the environment variables that override the cluster's address and certificate, because they may be meant for
  * another cluster.
  */
 function withoutEndpointOverrides(environment: AppEnvironment): AppEnvironment {
@@ -69,8 +69,8 @@ function endpointUrl(endpoint: string): string {
 }
 
 /**
- * Returns the context to write into a new config file; undefined if there is no context. `name` is absent if the
- * connection comes from environment variables.
+ * Returns the context (saved cluster connection) to write into a new config file, or undefined if there is none. `name`
+ * is absent if the connection comes from environment variables.
  */
 export async function currentContext(
   environment: AppEnvironment,
@@ -94,9 +94,9 @@ export interface ClusterMismatch {
 }
 
 /**
- * Compares a config file's cluster with the current context. Returns undefined if there is no current context, if the
- * file names no cluster, or if both share an endpoint. A simulator stays the current context after a login to a real
- * cluster, so a config file for a simulator is compared with that real cluster.
+ * Detects a config file that names a different cluster than the user's current context (saved connection). Returns
+ * undefined if they share an endpoint, or if either is missing. If both are the simulator but the user has also logged
+ * in to a real cluster, that counts as a mismatch too.
  * @param typed the value of `--context`
  */
 export async function clusterMismatch(
@@ -106,7 +106,8 @@ export async function clusterMismatch(
 ): Promise<ClusterMismatch | undefined> {
   const current = await loadContext(environment, typed, () => {})
   if (current.isErr() || (context === undefined && login === undefined)) return undefined
-  // The config file's context may have been deleted, e.g. by `simulator stop`.
+  // The saved connection that the config file names may no longer exist. For example, `simulator stop` deletes the
+  // simulator's.
   const urls =
     login?.endpoints.map((endpoint) => endpointUrl(endpoint)) ??
     (await loadContext(withoutEndpointOverrides(environment), context, () => {})).unwrapOr(undefined)?.endpoints
@@ -116,7 +117,8 @@ export async function clusterMismatch(
   const {endpoints, name} = current.value
   const isTrial = typed === undefined && isSimulator(environment, current.value)
   if (isOther(current.value)) {
-    // Switching to the simulator is no reason to suggest moving a config file off its real cluster.
+    // If the user has only switched to the simulator to try something, do not suggest changing a config file that uses
+    // a real cluster.
     if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
       return undefined
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context

@@ -72,9 +72,11 @@ export interface RunTexts<T> {
   readonly title: string
   done(result: T): string
   readonly nothing: string
-  /** Set if the first failure ends the run. The command then exits with the code of that failure. */
+  /** Set if the first failure ends the run. The command then uses that failure's exit code. */
   readonly stopsAtFailure?: true
-  /** Set for runs that take hours. Each phase is then printed even without a terminal. */
+  /**
+   * Set for runs that take hours. Their progress is then printed phase by phase, even if the output is not a terminal.
+   */
   readonly isLong?: true
 }
 
@@ -86,14 +88,16 @@ export interface RunReport {
 }
 
 /**
- * `--context` ignores HOMELAB_CONTEXT here, because the config file selects the cluster and the variable may be meant
- * for another one.
+ * Autopilot commands ignore the HOMELAB_CONTEXT environment variable. Their config file selects the cluster, and the
+ * variable may be meant for another one.
  */
 const {env: _, ...context} = globalFlags.context
 
 type Values = Record<string, unknown>
 
-/** Thrown to end the local command after it was run in the deployed autopilot's container. */
+/**
+ * Thrown to stop a command on this machine after it has been forwarded to the autopilot's container and has run there.
+ */
 class Forwarded extends Error {
   constructor(readonly exitCode: number) {
     super('forwarded')
@@ -108,20 +112,21 @@ export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * Set by commands that fall back to an in-memory database if the state database fails, because a backup or restore
-   * matters more than its record. The text explains the consequence to the user.
+   * Set by commands that continue with an in-memory database if the state database fails, because making a backup or
+   * restore matters more than recording it. The text explains the consequence to the user.
    */
   protected readonly memoryFallbackNote: string | undefined = undefined
   /** True for long background work, which runs at low process priority. */
   protected readonly runsAtLowPriority: boolean = false
   /**
-   * Whether the command needs the cluster's current guest list. `false`: the recorded list is enough. `later`: the
-   * command can start without the list, because it reloads it. `quick`: see `AllGuests.refresh`.
+   * Whether the command must fetch the cluster's current guest list before it starts. With `false`, the stored list is
+   * used. With `later`, the command can start without it, and fetches it again afterwards. For `quick`, see
+   * `AllGuests.refresh`.
    */
   protected readonly needsGuests: boolean | 'later' | 'quick' = true
   /**
-   * True for commands that inspect or deploy the config file itself. They refuse a project config file that has changed
-   * since it was approved.
+   * True for commands that inspect or deploy the config file itself. If the user had to approve that file, these
+   * commands refuse to run when it has changed since.
    */
   protected readonly needsCurrentFile: boolean = false
   readonly #databases = new Map<string, Database>()
@@ -136,14 +141,16 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.#file ?? (this.globals as {readonly file?: string}).file
   }
 
-  /** ` --file FILE` for suggested commands, or an empty string. */
+  /**
+   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
+   */
   protected get fileWords(): string {
     return this.file === undefined ? '' : ` --file ${shellWord(this.file)}`
   }
 
   /**
-   * Parses the command line, and forwards the command if the autopilot is deployed. Every command parses first, so none
-   * can touch the local state before it is forwarded.
+   * Parses the command line. If the autopilot is deployed to a container, also forwards the command there. Every
+   * command parses first, so none can touch the local state by mistake.
    */
   protected override async parse<F extends Values, B extends Values, A extends Values>(
     options?: Interfaces.Input<F, B, A>,
@@ -158,8 +165,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (record === undefined) return parsed
     const {forward} = await import('./remote/forward.js')
     const connect = async () => {
-      // Use the context recorded at deployment, so that the container stays reachable even if the config file is now
-      // invalid.
+      // Use the cluster connection that was recorded at deployment, so that the container stays reachable even if the
+      // config file is now invalid.
       const {context: name, file} = record
       const found = await (name === undefined
         ? this.clusterContext()
@@ -233,7 +240,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       ...more,
     }).andThrough(({approved, file}) => {
       if (!this.needsCurrentFile || approved?.isCurrent !== false) return ok()
-      // A changed project config file gets the same exit code as one that was never approved.
+      // A config file that has changed since the user approved it gives the same exit code as one that was never
+      // approved.
       return err<never, Failure>({...changedSinceApproval(file), kind: 'not-found'})
     })
   }
@@ -292,7 +300,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
-    // A simulator that starts later, or is behind a forwarded port, can only be detected on the first connection.
+    // The cluster may turn out to be a simulator only once it is contacted. That happens if the simulator starts later,
+    // or is behind a forwarded port.
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
@@ -327,8 +336,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
       onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),
-      // The signing key is kept outside the state folder, because it is needed to rebuild a lost state from the signed
-      // backups.
+      // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
+      // from the signed backups.
       keyFile: signingKeyFile(this.environment, settings.file),
       bundle: async (current, destination) => {
         const {collectBundle} = await import('./recover/collect.js')
@@ -356,8 +365,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * True if the config file's hosts must be simulated. A config file without a cluster always uses real hosts, even if
-   * the current context is a simulator.
+   * True if the hosts in the config file must be simulated. A config file without a cluster always uses real hosts,
+   * even if the CLI is currently connected to a simulator.
    */
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
@@ -373,7 +382,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
     if (file === settings.file) return autopilot
-    // A project config file may have changed since it was approved, so the user must name it explicitly with --file.
+    // Do not switch to a project folder's config file automatically, because it may have changed since the user
+    // approved it. The user must name it with `--file`.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
         failure('refused', `run ${run} was started with ${file}, not with ${settings.file}`, {
@@ -394,15 +404,19 @@ export abstract class AutopilotCommand extends BaseCommand {
     return names.length === 0 ? services.filter(({backup}) => backup) : this.named(services, names)
   }
 
-  /** Like `services`, but also accepts `_cluster`, the name of the cluster export. */
+  /**
+   * Returns the named services. Also accepts `_cluster`, the internal service that backs up the cluster's
+   * configuration.
+   */
   protected async storedServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
     const settings = await this.settingsWithGuests()
     return names.includes(CLUSTER_EXPORT) ? this.named(withExport(settings), names) : this.services(names)
   }
 
   /**
-   * Returns the copy targets of services, for one destination or for all. Fails with `not-found` if a requested service
-   * or destination has no copies configured, because the command would otherwise silently do nothing.
+   * Pairs services with the destinations that receive their copies, for one destination or for all. Fails with
+   * `not-found` if a requested service or destination has no copies configured, because the command would otherwise
+   * silently do nothing.
    * @param isRead true if the command only reads copies; the copies of deleted guests are then included
    */
   protected async copies(
@@ -432,8 +446,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // An exact service name wins if the service has no other name. Otherwise a guest with the same name would make it
-      // impossible to select.
+      // Prefer a service whose only name is exactly the given one. Otherwise it could never be selected while some
+      // other service's guest has the same name.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -503,7 +517,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // If the backup run has ended, the interrupt hit the copy run.
+    // If the backup run has already ended, the user interrupted the copying that follows it. So do not suggest resuming
+    // the backup run's ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
@@ -565,7 +580,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    * cluster.
    */
   async #connect(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
-    // Reuse the connection that read the guest list, but only once: the cluster may have changed before later calls.
+    // Reuse the cluster connection that fetched the guest list, but only for the first call. The cluster may have
+    // changed by the time of later calls.
     const connected = this.#connected
     this.#connected = undefined
     return connected ?? this.#newConnection(settings)

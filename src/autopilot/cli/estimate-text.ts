@@ -23,14 +23,14 @@ const columns: readonly Column<Row>[] = [
   need('restic', 'pbs', 'RESTIC OR PBS'),
 ]
 
-/** Explains how the rate of change between backups was estimated. */
+/** Explains how the amount of data that changes between two backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
   backups: 'measured in earlier backups',
   times: 'derived from the modification times of files, which is rough',
   assumed: `assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
 
-/** Returns the estimate as a table, with notes on its accuracy and a recommendation. */
+/** Formats the estimate of the space that backups need as a table, with notes on its accuracy and a recommendation. */
 export function estimateText(
   services: readonly ServiceEstimate[],
   {destinations = [], recommendation, total}: Pick<StorageEstimate, 'destinations' | 'recommendation' | 'total'>,

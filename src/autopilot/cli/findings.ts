@@ -12,15 +12,16 @@ import {CopyRuns} from '../jobs/replicate.js'
 import type {DestinationSettings} from '../settings/settings.js'
 import type {Target} from '../settings/target.js'
 
-/** Returns the lines that describe a finding and its next steps. */
+/** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
 export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
   const subject = service === undefined ? '' : ` (${service})`
   return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => `  ${step}`)]
 }
 
 /**
- * Returns the lines for the open findings of these services. A finding that affects several services is listed once.
- * @param shown messages that are already on the screen; their findings get only a heading and the next steps
+ * Returns the output lines for the unresolved backup problems of these services. A problem that affects several
+ * services is listed once.
+ * @param shown messages that are already on the screen; those problems get only a heading and the suggested commands
  */
 export function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
@@ -39,8 +40,8 @@ export function notTestableLines(services: readonly ServiceStatus[]): string[] {
 }
 
 /**
- * Marks incomplete backups as failed in the command's output, so that scripts notice. The run itself records them as
- * successful: they are stored, copied and expired like any other backup.
+ * Marks incomplete backups as failed in the command's output, so that scripts notice. Internally they still count as
+ * successful, and are stored, copied and expired like any other backup.
  */
 export function withProblems({results, run}: RunResult<ServiceResult>): RunResult<ServiceResult> {
   const judged = results.map((result) => {
@@ -97,7 +98,10 @@ export async function reportSpace(
   return fitting
 }
 
-/** Returns a warning if no probe can prove that a destination with `immutable: true` refuses deletion. */
+/**
+ * Returns a warning if a destination is configured as immutable, but the autopilot has no way to test that it refuses
+ * deletions.
+ */
 export function immutabilityWarning({backup, isImmutable, name}: DestinationSettings): string[] {
   const address = backup.repository ?? backup.root
   if (!isImmutable || address === undefined || /^(?:rest|s3):/.test(address)) return []
@@ -108,7 +112,8 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
 }
 
 /**
- * Returns the reminders that `status` prints about the recovery kit, copies, recovery bundles and the cluster export.
+ * Returns the reminders that `autopilot status` prints. They concern the printed recovery kit, backup copies, and the
+ * backups of the cluster's configuration.
  */
 export async function statusReminders(
   autopilot: Autopilot,
@@ -124,7 +129,7 @@ export async function statusReminders(
   ]
 }
 
-/** Warns once for each location whose loss would leave services without any backup. */
+/** Warns once for each machine or site whose loss would leave services without any backup. */
 export async function reportUnprotected(
   command: {warning(text: string): Promise<void>},
   unprotected: readonly {readonly lost: string; readonly service: string}[],

@@ -6,13 +6,16 @@ import {isNewer, shortBackupId, type Backup} from '../catalog/selection.js'
 import {heldBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
-/** A backup that an open finding exempts from retention, because later backups may lack some of its data. */
+/** A backup that is kept from deletion because of suspected data loss: later backups may lack some of its data. */
 export interface Held {
   readonly finding: Finding
   readonly backup: Backup
 }
 
-/** Returns the held backups that are older than the chosen one, oldest first. */
+/**
+ * Returns the backups that are kept from deletion because of suspected data loss, and are older than the chosen one.
+ * The oldest comes first.
+ */
 export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Held[] {
   return heldBackups(autopilot, service)
     .filter(({backup}) => isNewer(chosen, backup))

@@ -72,8 +72,9 @@ export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'un
 }
 
 /**
- * Starts a systemd unit, and checks that a user unit keeps running after logout. Returns a warning if it will not:
- * without polkit, only root may enable lingering. Fails with `task-failed` if `systemctl` fails.
+ * Starts a systemd unit. For a user unit, also enables lingering, so that it keeps running after logout. Returns a
+ * warning if that fails, which happens for non-root users without polkit. Fails with `task-failed` if `systemctl`
+ * fails.
  */
 export async function startUnit(
   {next}: Unit,
@@ -90,7 +91,8 @@ export async function startUnit(
 
   if (!next.includes(LINGER)) return ok(undefined)
   const enabled = await programs.run({command: 'loginctl', args: ['enable-linger']})
-  // The exit code proves nothing: lingering may have been on already.
+  // Ask systemd whether lingering is on, instead of trusting the exit code of `enable-linger`. That command can fail
+  // although lingering was already on.
   const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
   if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
   const reason = enabled.isErr() ? enabled.error.message : 'loginctl does not report it as on'

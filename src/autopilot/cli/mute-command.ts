@@ -6,7 +6,10 @@ import {AutopilotCommand} from './command.js'
 export abstract class MuteCommand extends AutopilotCommand {
   protected override readonly needsGuests = false
 
-  /** Resolves an argument to the name under which alerts know a service, node or storage. Ends the command if it is unknown. */
+  /**
+   * Resolves a command argument to the name that alerts use for a service, node or storage. Ends the command if it is
+   * unknown.
+   */
   protected async alertName({health, settings, state}: Autopilot, name: string): Promise<string> {
     const monitored = [...settings.services, ...health.last().values()].map((subject) => subject.name)
     // A service can still be muted after it was removed from the config file.

@@ -32,7 +32,7 @@ interface Form {
   readonly to?: string
 }
 
-/** A restore target, with the CLI flags and form fields that select it. */
+/** Where a restore writes to, together with the CLI flags and form fields that select it. */
 interface TargetChoice {
   readonly target: RestoreTarget
   readonly flags: readonly string[]

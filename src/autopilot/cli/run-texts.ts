@@ -116,7 +116,10 @@ export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, u
   return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
 }
 
-/** Lists the updates that are not old enough to install yet, with one line for each date on which they become due. */
+/**
+ * Lists the updates that are postponed until they reach their minimum age, with one line for each date on which some
+ * become due.
+ */
 function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
   const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>
     waitingUntil === undefined ? `waiting (${reason})` : `waiting until ${asTime(waitingUntil)}`
@@ -126,7 +129,7 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
     .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
 }
 
-/** Describes a rollback without a leading verb, e.g. `dns to its state of …`. */
+/** Describes a rollback for use after a verb such as "roll back". An example is `dns to its state of …`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)

@@ -20,8 +20,8 @@ export interface Reader {
 }
 
 /**
- * Detects changes to the config file while the daemon runs, and with `guests: all` also changes to the cluster's
- * guests.
+ * Detects changes to the config file while the daemon runs. If the file selects all guests, also detects changes to the
+ * cluster's guest list.
  */
 export class SettingsWatch {
   private digest: string

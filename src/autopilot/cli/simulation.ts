@@ -13,10 +13,10 @@ import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 
 /**
- * True if a context belongs to a simulator, so that SSH and health checks must be simulated. Needs no login, because
- * the autopilot also works without its cluster.
- * @param context undefined if there is none, e.g. after `simulator stop`
- * @param file the config file; the answer is cached for it, for times when the simulator is stopped
+ * True if a context (saved cluster connection) points to a simulator, so that SSH and health checks must be simulated
+ * too. Does not log in, because the autopilot must work while its cluster is down.
+ * @param context undefined if there is none, for example after `simulator stop`
+ * @param file the config file for which the result is cached, so that it is known while the simulator is stopped
  */
 export async function isSimulated(
   context: ContextSettings | undefined,

@@ -82,7 +82,7 @@ export async function validateOnline(
   const unsupported = hosts.problems.filter(
     (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
   )
-  // Estimate storage after the checks, because the checks update the catalog.
+  // Estimate the space needed only after the checks, because they refresh the list of existing backups.
   const estimates = autopilot.part(StorageEstimates)
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))

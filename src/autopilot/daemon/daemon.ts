@@ -24,8 +24,8 @@ const SCAN_MS = 15 * 60_000
 const COPY_MS = 60_000
 const MIN_BATCH_GAP_MS = 500
 /**
- * Maximum age of cached cluster data, as a fraction of the health check interval. A value below 1 makes every round
- * read fresh data.
+ * Maximum age of cached cluster data, as a fraction of the health check interval. It is below 1, so that every round of
+ * checks reads fresh data.
  */
 const CACHE_FRACTION = 0.9
 /** The scheduler wakes at least this often, because the system clock can change and the machine can be suspended. */
@@ -46,6 +46,7 @@ export class Daemon {
   private isWarm = false
 
   /**
+   * Creates the daemon.
    * @param log writes a line to the daemon's log
    * @param changed returns an autopilot with the new settings if the config file has changed
    */
@@ -64,16 +65,16 @@ export class Daemon {
   }
 
   /**
-   * Starts a run in the background, and returns its ID. Fails with the same kinds as `DaemonRuns.plan`.
-   * @param names the services to run on; if empty, all services with backups or updates enabled
+   * Starts a job in the background, and returns its run ID. Fails with the same errors as `DaemonRuns.plan`.
+   * @param names the services to process; if empty, all services with backups or updates enabled
    */
   start(kind: string, names: readonly string[], signal: AbortSignal): Result<string, Failure> {
     return this.runs.plan(kind, names).map((planned) => this.follow(planned, signal))
   }
 
   /**
-   * Restores a service in the background, and returns the run ID. Fails with `locked` if the service is busy or a
-   * deployment has paused the daemon.
+   * Restores a service in the background, and returns the run ID. Fails with `locked` if the service is busy, or while
+   * `autopilot deploy` blocks new jobs.
    */
   restore(service: ServiceSettings, order: RestoreJob, signal: AbortSignal): Result<string, Failure> {
     return this.runs.restore(service, order).map((planned) => this.follow(planned, signal))
@@ -135,8 +136,8 @@ export class Daemon {
   }
 
   /**
-   * Runs the `doctor` checks periodically. They never overlap, because an older result could close a finding that a
-   * newer result has opened.
+   * Runs the checks of `homelab doctor` periodically. The runs never overlap, because an older result could mark a
+   * problem as resolved that a newer result has just found.
    */
   private examine(signal: AbortSignal): Promise<void> {
     const examination = this.autopilot.part(DoctorMonitor)
@@ -147,8 +148,8 @@ export class Daemon {
   }
 
   /**
-   * Runs all health checks once, and then staggers them across the check interval. Starting all checks at once would
-   * slow them down.
+   * Runs all health checks once at startup. After that, spreads them across the check interval, because starting them
+   * all together would slow them down.
    */
   private async monitor(signal: AbortSignal): Promise<void> {
     const {settings, timing} = this.autopilot
@@ -181,21 +182,21 @@ export class Daemon {
     const {timing} = this.autopilot
     let resumeAt = timing.now() + RESUME_MS
     while (!current.aborted) {
-      // Without a working state database, run only backups. Updates must record their rollback point, and restore tests
-      // their temporary guest.
+      // Without a working state database, run only backups. Updates need the database to record their rollback point,
+      // and restore tests need it to record their temporary guest.
       const jobs = this.runs.jobs.filter(({name}) => name === 'backup' || !this.autopilot.state.isTemporary)
       this.isWarm ||= Math.abs(timing.now() - this.startedAt) >= WARM_UP_MS
       const ready = jobs.filter(({name}) => name !== 'summary' || this.isWarm)
       for (const job of ready) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
       const now = timing.now()
-      // The second condition prevents a long pause in retries after the system clock was set back.
+      // Also retry now if the next retry is implausibly far away, which happens after the system clock was set back.
       if (now >= resumeAt || resumeAt > now + RESUME_MS) {
         resumeAt = now + RESUME_MS
         await this.attempt('resume', async () => this.begin(this.runs.unfinished(false), signal))
       }
 
-      // While jobs are paused, they stay overdue. Sleep for a fixed time then, because waiting for their due time would
-      // busy-loop.
+      // While a deployment blocks new jobs, their due time stays in the past. Sleep for a fixed time then, because
+      // waiting for the due time would be a busy loop.
       const isHeldBack = this.autopilot.state.isTemporary || this.runs.checkNotPaused().isErr()
       const untilNextMs = isHeldBack ? RECONNECT_MS : Math.max(1, this.runs.next - now)
       await timing.sleep(Math.min(MAX_SLEEP_MS, untilNextMs), current)

@@ -10,7 +10,10 @@ import {monitored} from '../settings/monitored.js'
 export class Heartbeat {
   readonly #left = new Set<number>()
 
-  /** @param batches the number of batches into which a round of health checks is split */
+  /**
+   * Creates the sender of heartbeats to an external monitor.
+   * @param batches the number of batches into which a round of health checks is split
+   */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly batches: number,

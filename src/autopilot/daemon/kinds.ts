@@ -9,7 +9,10 @@ import {UpdateRuns} from '../update-runs/updates.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {RunKind} from '../state/state.js'
 
-/** Creates a fresh runner for each kind of run, so that a new run uses no cached data from an earlier run. */
+/**
+ * Factories for the runner of each kind of job, such as backups. Every run gets a new runner, so that it uses no cached
+ * data from an earlier run.
+ */
 export function runsOf(autopilot: Autopilot) {
   const now = autopilot.fresh()
   return {
@@ -37,7 +40,10 @@ export const PARALLEL: Readonly<Record<keyof Runs, number>> = {
   update: 1,
 }
 
-/** The kinds of runs that users can request. A function selects the default services for a request that names none. */
+/**
+ * The kinds of jobs that users can request. Each has a function that selects the services to process if the request
+ * names none.
+ */
 export const REQUESTABLE = {
   backup: (service: ServiceSettings) => service.backup,
   update: (service: ServiceSettings) => service.update !== undefined,
@@ -49,9 +55,9 @@ export const REQUESTABLE = {
 export const isRequestable = (kind: string): kind is keyof typeof REQUESTABLE => Object.hasOwn(REQUESTABLE, kind)
 
 /**
- * The kinds of runs that the daemon resumes after an interruption. The user must resume the others: a late rollback
- * would discard new data, a node may be under repair, drills have manual steps, and a late start or stop would be a
- * surprise.
+ * The kinds of jobs that the daemon resumes automatically after an interruption. The others are left to the user. A
+ * delayed rollback would discard new data, a node being upgraded may be under repair, drills have manual steps, and a
+ * delayed start or stop would be a surprise.
  */
 const RESUMABLE = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
 export const isResumableKind = (kind: RunKind): kind is (typeof RESUMABLE)[number] =>

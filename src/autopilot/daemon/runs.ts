@@ -24,7 +24,7 @@ interface Job {
   begin(): (signal: AbortSignal) => Promise<void>
 }
 
-/** A recorded run that the daemon should start now. */
+/** A job run that is already recorded in the state database, and that the daemon should start now. */
 export interface Work {
   readonly name: string
   work(signal: AbortSignal): Promise<void>
@@ -38,8 +38,8 @@ export interface RequestedWork extends Work {
 /** The daemon resumes an interrupted run only if the run is younger than this. */
 const MAX_RESUME_AGE_MS = 86_400_000
 /**
- * The daemon resumes a restore only within this time after the last attempt. Later, the restore could overwrite the
- * user's newer changes.
+ * The daemon resumes an interrupted restore only within this time after the last attempt. Any later, the restore could
+ * overwrite changes that the user has made since.
  */
 const MAX_RESTORE_PAUSE_MS = 3_600_000
 const RECENT_RUNS = 50
@@ -117,7 +117,10 @@ export class DaemonRuns {
     ]
   }
 
-  /** The summary is queued in the transaction that marks the job as done, so a restart can neither repeat nor lose it. */
+  /**
+   * The job that sends the weekly summary. The summary is queued in the same transaction that marks the job as done, so
+   * a restart can neither repeat nor lose it.
+   */
   private summaryJob(schedule: string): Job {
     const outbox = this.autopilot.part(Outbox)
     const begin = () => {
@@ -128,8 +131,7 @@ export class DaemonRuns {
   }
 
   /**
-   * Fails with `locked` while `autopilot deploy` has paused the daemon. Jobs that become due during the pause start
-   * afterwards.
+   * Fails with `locked` while `autopilot deploy` blocks new jobs. Jobs that become due in that time start afterwards.
    */
   checkNotPaused(): Result<void, Failure> {
     return checkNotPaused(this.autopilot.installation.stateFolder, this.autopilot.timing.now())
@@ -141,9 +143,10 @@ export class DaemonRuns {
   }
 
   /**
-   * Records a run that a user has requested. Fails with `usage` for an unknown kind, `not-found` for an unknown
-   * service, `refused` if no service qualifies, and `locked` if the service is busy or the daemon is paused.
-   * @param names the services to run on; if empty, all services with backups or updates enabled
+   * Records a job run that a user has requested. Fails with `usage` for an unknown kind of job, `not-found` for an
+   * unknown service, and `refused` if the job applies to none of the services. Fails with `locked` if a service is busy
+   * or a deployment blocks new jobs.
+   * @param names the services to process; if empty, all services with backups or updates enabled
    */
   plan(kind: string, names: readonly string[]): Result<RequestedWork, Failure> {
     if (!isRequestable(kind))
@@ -160,7 +163,8 @@ export class DaemonRuns {
   }
 
   /**
-   * Records a restore that a user has requested. Fails with `locked` if the service is busy or the daemon is paused.
+   * Records a restore that a user has requested. Fails with `locked` if the service is busy or a deployment blocks new
+   * jobs.
    */
   restore(service: ServiceSettings, order: RestoreJob): Result<RequestedWork, Failure> {
     const {restore} = this.runs()
@@ -233,19 +237,22 @@ export class DaemonRuns {
   }
 
   /**
-   * Returns the unfinished runs that the daemon should resume: runs of crashed processes, and runs with missed steps.
+   * Returns the unfinished job runs that the daemon should resume: those whose process crashed, and those with steps
+   * that could not run because a host was unreachable or busy.
    * @param isStart true when the daemon starts, to also resume runs that were interrupted on purpose
    */
   unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // Ignore the pause at startup, because `autopilot deploy` restarts the daemon while it is paused.
+    // At startup, resume unfinished jobs even if new jobs are blocked, because `autopilot deploy` restarts the daemon
+    // before it lifts the block.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
     const open = state.runs(RECENT_RUNS).filter(({endedAt, file = settings.file, id, kind, startedAt}) => {
       if (endedAt !== undefined || file !== settings.file || active.has(id) || this.current.has(id)) return false
       const steps = state.steps(id)
-      // The age of a restore counts from its last attempt. The age of other runs counts from their start.
+      // To decide whether a run is too old to resume, measure a restore from its last attempt, and any other run from
+      // its start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
       const maxAgeMs =
         kind === 'restore' ? MAX_RESTORE_PAUSE_MS : kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS
@@ -262,8 +269,8 @@ export class DaemonRuns {
   }
 
   /**
-   * Returns one copy run for each destination with due copies, so that an unreachable destination does not delay the
-   * others.
+   * Plans the backup copies that are due. Each destination gets its own run, so that an unreachable one does not delay
+   * the others.
    * @param pauseMs how long to wait before retrying a failed copy
    */
   copies(pauseMs: number): Work[] {
@@ -328,7 +335,7 @@ export class DaemonRuns {
   }
 }
 
-/** Names every service of a run, so that `autopilot logs SERVICE` finds the log entry. */
+/** Lists every service of a run for its log entry, so that `autopilot logs SERVICE` finds the entry. */
 function summary(results: RunResult<object>['results']): string {
   const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
   const failed = results.filter(({ok}) => !ok).map(({target}) => target)
@@ -337,7 +344,8 @@ function summary(results: RunResult<object>['results']): string {
 }
 
 /**
- * True if a run has missed steps or its process was killed, and the user did not stop it.
+ * True if a job run should be resumed: its process was killed, or some steps could not run yet. False if the user
+ * stopped it.
  * @param isRestore true to also count steps with an unknown outcome, because an in-place restore must be completed
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {

@@ -9,7 +9,10 @@ export class StateOutage {
   /** The cause of a database outage whose alert has not been sent yet. */
   #unreported: string | undefined
 
-  /** @param log writes a line to the daemon's log */
+  /**
+   * Creates the watcher for outages of the state database.
+   * @param log writes a line to the daemon's log
+   */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,

@@ -12,7 +12,7 @@ import {primaryTargets} from '../settings/target.js'
 const WEEK_MS = 7 * DAY_MS
 const MAX_LISTED_PROBLEMS = 10
 
-/** Returns the weekly summary. It uses the same records as `autopilot status`, so it never reports more than they prove. */
+/** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
 export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title: string} {
   const {health, settings, timing} = autopilot
   const now = timing.now()
@@ -45,7 +45,10 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
   }
 }
 
-/** Scans all destinations and then returns the weekly summary. The daemon needs no such scan, because it scans regularly. */
+/**
+ * Scans all backup destinations and then returns the weekly summary. The daemon skips this scan, because it scans
+ * regularly anyway.
+ */
 export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typeof weeklySummary>> {
   await refreshTargets(
     autopilot,
@@ -70,7 +73,10 @@ function restoreTests(tested: readonly ServiceStatus[]): string {
   return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`
 }
 
-/** Returns one line for each open problem. Outages and `doctor` findings come first, because they often cause the other problems. */
+/**
+ * Returns one line for each unresolved problem. Outages and the problems that `homelab doctor` found come first,
+ * because they often cause the others.
+ */
 function openProblems({state}: Autopilot, services: readonly ServiceStatus[]): string[] {
   const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
   // Skip the outages of services here, because each service's status already reports them.

@@ -23,11 +23,11 @@ export interface Pages {
   readonly showError: (c: Context, failed: Failure) => Reply
 }
 
-/** The plan of an action for the selected values. */
+/** The preview of a dashboard action, for the values that the user has selected in its form. */
 interface Planned {
   readonly action: Action
   readonly plan: ActionPlan
-  /** A hash that is equal for two plans only if they have the same effect. */
+  /** A hash of the action's preview. Two previews have the same hash only if they describe the same effect. */
   readonly digest: string
 }
 
@@ -37,9 +37,9 @@ const CHANGED_PLAN =
   'Nothing was started, because the plan changed after it was shown. Review the plan above and confirm again.'
 
 /**
- * Adds a page for each action: GET shows the action's plan, and POST starts the action. The form submits the digest of
- * the plan that the user saw. If the plan has changed since then, the server starts nothing and shows the new plan with
- * status 409.
+ * Adds a page for each dashboard action: GET previews the action, and POST starts it. The form submits a hash of the
+ * preview that the user saw. If the preview has changed since then, the server starts nothing and shows the new one
+ * with status 409.
  */
 export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void {
   const {show, showError, site} = pages
@@ -100,12 +100,12 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
 const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
 
 /**
- * Hashes a plan together with the settings of its service. The hash is an HMAC, because the settings can contain
- * secrets.
+ * Hashes the preview of an action together with the settings of its service. The hash is an HMAC, because the settings
+ * can contain secrets.
  */
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {
-  // The digest ignores numbers in warnings, such as a node's free memory. They change constantly, so no plan could be
-  // confirmed.
+  // Leave numbers in warnings, such as a node's free memory, out of the hash. They change constantly, so the preview
+  // would always look outdated by the time the user confirms it.
   const warnings = plan.warnings?.map((warning) => warning.replaceAll(/[\d.]+/g, ''))
   const content = JSON.stringify([service, plan.text, plan.command, plan.answer, warnings])
   return createHmac('sha256', key).update(`plan ${content}`).digest('base64url')

@@ -23,7 +23,10 @@ export interface DataSources {
   readonly facts: Facts
   readonly cluster: ClusterCache
   readonly slow: SlowFacts
-  /** Returns the push URL of the requested service, if the service has one and the user may see it. */
+  /**
+   * Returns the URL at which scripts check in for the requested service, if the service has one and the user may see
+   * it.
+   */
   readonly pushUrl: (c: Context) => string | undefined
 }
 
@@ -36,7 +39,8 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
 
   for (const path of ['/api/v1/services/*', '/metrics']) {
     app.use(path, async (c, next) => {
-      // Browser sessions send no Authorization header. Their charts use the API, and must not start a scan.
+      // Rescan the backups only for API clients, which send an Authorization header. The dashboard's own charts call
+      // the API too, and must not trigger a scan.
       if (c.req.header('Authorization') !== undefined) await scans.refresh()
       await next()
     })
@@ -95,7 +99,7 @@ function parseRunRequest(body: unknown): {readonly kind: string; readonly servic
   const {kind, services} = body as Record<string, unknown>
   if (typeof kind !== 'string') return undefined
   if (services === undefined) return {kind, services: []}
-  // An empty list of services is invalid, because the daemon would treat it as "all services".
+  // Reject a request with an explicitly empty list of services, because the daemon would treat it as "all services".
   const isList = Array.isArray(services) && services.length > 0 && services.every((name) => typeof name === 'string')
   return isList ? {kind, services} : undefined
 }

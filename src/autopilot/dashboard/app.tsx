@@ -46,7 +46,8 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
     cluster: new ClusterCache(autopilot),
     slow: new SlowFacts(autopilot, site.onError),
     pushUrl(c: Context) {
-      // Read-only users must not see a push URL, because calling it can hide an outage or raise an alert.
+      // Read-only users must not see a service's push (check-in) URL, because calling it can hide an outage or raise an
+      // alert.
       if (visitorOf(c)?.token.scope !== 'act') return undefined
       const path = pushed.pathOf(c.req.param('name') ?? '')
       return path && (autopilot.settings.dashboardUrl ?? new URL(c.req.url).origin) + path

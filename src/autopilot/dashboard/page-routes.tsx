@@ -82,7 +82,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   )
 
   app.get('/runs', (c) => show(c, <RunsPage runs={facts.runs()} next={facts.nextJobs()} clock={clock()} />))
-  // This form can only start backups, because every other kind of run needs a confirmed plan.
+  // This form can only start backups, because every other kind of job must be previewed and confirmed first.
   app.post('/runs', (c) => {
     const started = site.start('backup', [])
     return started.isOk() ? c.redirect(`/runs/${started.value}`, 303) : showError(c, started.error)
@@ -123,7 +123,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   })
 }
 
-/** Returns the host name of a service outside the Proxmox VE cluster. A guest's address is not that of its node. */
+/**
+ * Returns the host name to show as the address of a service. Returns nothing for VMs and LXC containers, whose address
+ * differs from that of their host.
+ */
 function hostNames({node, type}: ServiceView): string[] {
   if (node === undefined || ['esxi', 'libvirt', 'lxc', 'plugin-guest', 'vm'].includes(type)) return []
   return [node === THIS_MACHINE ? os.hostname() : node]

@@ -41,14 +41,14 @@ export interface Action {
 
 export interface ActionPlan {
   /**
-   * Describes the effect of the action, like `--dry-run`. The server refuses a confirmation if this text or `command`
-   * has changed.
+   * Describes the effect of the action, like `--dry-run`. The server refuses to start the action if this text or
+   * `command` has changed since the user saw it.
    */
   readonly text: string
   /** Overrides the action's label on the confirmation button. */
   readonly label?: string
   readonly warnings?: readonly string[]
-  /** The equivalent command line. */
+  /** The CLI command that does the same as this dashboard action. */
   readonly command: string
   /** The form fields that the user can change. */
   readonly fields?: readonly Field[]

@@ -4,12 +4,13 @@ import type {Database} from './engine.js'
 import {JOURNALS} from './engines/sqlite.js'
 import type {Shell} from './shell.js'
 
-/** A database that has not changed for this long is unlikely to change during a backup. */
+/** A database that has been unchanged for this long is considered idle, and unlikely to change during a backup. */
 const IDLE_SECONDS = 7 * 86_400
 
 /**
- * Prints the time, and then two records for each file below the paths on stdin: that path, and the state of the file. Empty files do
- * not count, because readers create some.
+ * Shell script that prints the current time, then lists the files below each path on stdin. For each file it prints the
+ * input path, then the file's change time, size, inode and name. Empty files are skipped, because merely reading a
+ * database can create some.
  */
 const LIST = String.raw`printf '%s\0' "$(date +%s)"
 xargs -0 sh -c 'find -H "$@" -type f -size +0 -printf "%H\0%C@ %s %i %P\0" 2>/dev/null; true' sh`
@@ -29,8 +30,8 @@ export function filesOf({engine, path}: Database): string[] {
 }
 
 /**
- * Takes a snapshot of the file states of databases, and returns a function that looks up one database in it. Fails like
- * `Shell.run`.
+ * Reads the sizes and change times of the databases' files once. Returns a function that looks up the result for one
+ * database. Fails like `Shell.run`.
  */
 export function readActivity(databases: readonly Database[], host: Shell): Async<(database: Database) => Activity> {
   const input = databases.flatMap((database) => filesOf(database).map((file) => `${file}\0`)).join('')

@@ -8,7 +8,9 @@ import type {Outcome, Stage} from './outcome.js'
 import type {Shell} from './shell.js'
 
 const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
-/** Prints the suffixes of the journals beside the copy in `$1`. */
+/**
+ * Shell script that prints the suffix, such as `-wal`, of each journal file next to the SQLite copy in the folder `$1`.
+ */
 const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$suffix" ] || echo "$suffix"; done`
 
 /**
@@ -25,12 +27,15 @@ for suffix in '' ${JOURNALS.join(' ')}; do
   echo "suffix$suffix"
 done`
 
-/** Succeeds if the database `$1` has no WAL file on the host, but one with data as `$2` inside a container. */
+/**
+ * Shell script that detects an SQLite WAL file that exists only inside a container.
+ * $1: the database on the host, $2: the database as `CONTAINER:PATH`
+ */
 const HAS_HIDDEN_WAL = `[ ! -s "$1-wal" ] && [ "$(docker cp "$2-wal" - | tar -xOf - | head -c 1 | wc -c)" = 1 ]`
 
 /**
- * Reports a problem for each SQLite database that a container mounts as a single file, so that its WAL file is not on
- * the host. Fails like `writableMounts`.
+ * Reports a problem for each SQLite database that a container mounts as a single file. Its WAL file then stays inside
+ * the container, and is missing from the backup. Fails like `writableMounts`.
  */
 export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Async<Outcome[]> {
   const isSqlite = ({database, problem}: Outcome): boolean => database.engine === 'sqlite' && problem === undefined
@@ -50,7 +55,10 @@ export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Asy
   })
 }
 
-/** Replaces a database that may be in use with a checked copy. Fails if no consistent copy could be made. */
+/**
+ * Makes a verified copy of an SQLite database, which is backed up instead of the live file. Fails if no consistent copy
+ * could be made.
+ */
 export function captureSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
   const {folder, host} = stage
   const work = `${folder}/.sqlite`
@@ -86,8 +94,8 @@ function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteChe
   return safeTry(async function* () {
     yield* copySqlite(file, work, shell)
     const journals = yield* shell.run(LIST_JOURNALS, {args: [work]})
-    // Skip the check if there is a rollback journal. Applying it would delete any file that it names as its
-    // super-journal.
+    // Skip the integrity check if the copy has a rollback journal. SQLite would apply the journal, and a crafted one
+    // can make it delete any file (the "super-journal").
     if (journals.includes('-journal')) return ok(undefined)
     return checkSqlite(`${work}/copy`, {isQuick: true, mergesWal: journals !== ''}, shell)
   })
@@ -107,7 +115,7 @@ function withSqliteTool<T>(
     const inContainer = withScratchContainer({key: work, image: writer.image, mounts}, host, (id) =>
       use(containerShell(host, id, '0:0', path), path),
     )
-    // Fall back to the host, because the image may not even have a shell.
+    // Fall back to the host's SQLite tools if the container attempt fails, because the image may not even have a shell.
     return inContainer.orElse(() => host.run(EMPTY_FOLDER, {args: [work]}).andThen(() => use(host, path)))
   })
 }

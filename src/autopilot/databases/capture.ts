@@ -14,7 +14,10 @@ import {interruptionOf, whileInterrupted} from './interruption.js'
 import {engineOf} from './list.js'
 import {remedyFor, type Outcome, type Stage} from './outcome.js'
 
-/** Shell script that reads files into the page cache while their database still runs, which shortens its pause. */
+/**
+ * Shell script that preloads a database's files into the page cache. The copy is then faster, so the database is paused
+ * for less time.
+ */
 const READ_AHEAD = 'find -H "$@" -type f -exec cat -- {} + >/dev/null 2>&1; true'
 /** Shell script that copies files and directories to the staging folder $1, and prints those that exist. */
 const COPY = `stage=$1; shift
@@ -26,16 +29,16 @@ for path; do
 done`
 
 export interface CaptureOptions {
-  /** The components of the previous backup. Absent before the first one. */
+  /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */
   readonly previous: readonly Component[] | undefined
   /** Called if a container or unit may still be paused or stopped. */
   readonly onNotResumed: (failed: Failure) => void
 }
 
 /**
- * Captures each database with the best method that works: its own tools, or else pausing or stopping it if the service
- * allows that. The others are read as plain files, and `watchFiles` checks whether that was safe. A database that
- * cannot be captured does not fail the backup.
+ * Prepares each database for a backup with the best method that works. The first choice is the database's own dump or
+ * copy tool. The second is to pause or stop it, if the service allows that. Otherwise it is read as plain files, and
+ * `watchFiles` checks that they did not change meanwhile. A failure for one database does not fail the backup.
  */
 export function captureDatabases(
   databases: readonly Database[],
@@ -60,8 +63,8 @@ export function captureDatabases(
 }
 
 /**
- * Records the state of the databases that are read as plain files. Returns a step to run after the backup, which
- * reports a problem for each database that has changed. Both fail like `Shell.run`.
+ * Records the file times and sizes of databases that are backed up as plain files. Returns a function to call after the
+ * backup, which reports each database that changed meanwhile. Both fail like `Shell.run`.
  */
 export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage): Async<() => Async<Outcome[]>> {
   const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
@@ -122,8 +125,8 @@ function captureWithEngineTools(
 }
 
 /**
- * Decides how to capture a database server that cannot be reached. It may be stopped, and its files are then safe to
- * read.
+ * Decides how to back up a database server that does not accept a login. It may simply be stopped, in which case its
+ * files are safe to read.
  */
 function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
@@ -141,8 +144,8 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Outcome
 }
 
 /**
- * Copies the files of these databases to the staging folder during a single pause or stop. Returns the updated
- * outcomes.
+ * Pauses or stops these databases once, and copies all their files to the staging folder. Returns the updated result
+ * for each database.
  */
 function captureDuringInterruption(
   outcomes: readonly Outcome[],

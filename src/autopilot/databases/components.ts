@@ -5,12 +5,14 @@ import {engineOf, titleOf} from './list.js'
 import {totalsOf, type Manifest} from './manifest.js'
 import type {Outcome} from './outcome.js'
 
-/** Limits the SQLite components to keep receipts small. A browser profile alone has hundreds of SQLite databases. */
+/**
+ * Maximum number of SQLite databases that a backup's record lists individually. A browser profile alone has hundreds.
+ */
 const MAX_SQLITE_COMPONENTS = 20
 
 /**
- * Returns the components for the databases in a backup. A server's name includes its engine and path, so that it is
- * reported as missing if its directory remains but no longer holds a database.
+ * Returns one entry per database for the list of a backup's contents. The entry of a database server is named after its
+ * engine and path. That way, a later backup notices a lost database even if its directory still exists.
  * @param isRequired true for an SQLite database that the user has named. Others may be deleted like any file.
  */
 export function databaseComponents(
@@ -34,8 +36,8 @@ export function databaseComponents(
 }
 
 /**
- * True for a data directory whose server was never seen running. It is an old copy or a base backup, and may be deleted
- * like any folder.
+ * True for a database directory whose server was never seen running, such as an old copy. It is treated as an ordinary
+ * folder, so its disappearance raises no alert.
  */
 function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
   const hasDumps = engineOf(database.engine)?.dumper !== undefined
@@ -43,7 +45,10 @@ function isColdCopy({database, method, problem}: Outcome, previous: readonly Com
   return hasDumps && method === 'files' && problem === undefined && !isKnown
 }
 
-/** Returns the manifest that a restore needs to load the databases, or undefined if none is needed. */
+/**
+ * Returns the database manifest to store in a backup, which tells a restore how to load the dumps. Undefined if no
+ * manifest is needed.
+ */
 export function manifestOf(outcomes: readonly Outcome[]): Manifest | undefined {
   const dumps = outcomes.flatMap(({dump}) => dump ?? [])
   const sqlite = outcomes.flatMap(({database, method, tables}) =>

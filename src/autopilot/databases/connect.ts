@@ -20,8 +20,8 @@ export interface Session extends Pick<StoredDump, 'container' | 'user'> {
 }
 
 /**
- * Logs in to a server and passes the session to `use`. The containers that mount the data directory are tried first, and then the
- * host. If none works, the failure is that of the first attempt.
+ * Logs in to a database server and passes the session to `use`. It first tries from each container that mounts the data
+ * directory, and then from the host. If all attempts fail, returns the first failure.
  */
 export function withSession<T>(
   database: Database,
@@ -48,7 +48,8 @@ export function withSession<T>(
   function inContainer({id, image: imageId, name: containerName}: Writer, inside: string): Async<Session> {
     return safeTry(async function* () {
       const asRoot = containerShell(host, id, '0:0', inside)
-      // Try the container's default user too. Without its capabilities, root may be unable to reach the data directory.
+      // Also try as the container's default user. If the container drops Linux capabilities, root may be denied access
+      // to the data directory.
       const asDefault = containerShell(host, id, '', inside)
       const printed = yield* firstSuccess([asRoot, asDefault].map((shell) => () => shell.run(OWNER, {args: [inside]})))
       const user = userOf(printed)

@@ -24,8 +24,8 @@ const IDENTIFY = 'for path; do stat -L -c %d:%i -- "$path" 2>/dev/null || echo; 
 /** The label of the temporary containers that the autopilot starts. */
 export const SCRATCH_LABEL = 'homelab.scratch'
 /**
- * The command of a temporary container. It exits when stdin closes, and so also if the autopilot is killed. Until then,
- * the shell reaps orphaned processes.
+ * The command that keeps a temporary container alive. It exits when stdin closes, so the container also ends if the
+ * autopilot is killed. Until then, the shell reaps orphaned processes.
  */
 const WAIT = 'echo ready; cat >/dev/null; exit'
 
@@ -49,7 +49,10 @@ export interface Writer {
   readonly isPaused: boolean
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean
-  /** The path inside the container. Absent if the container mounts only a subfolder or file below the path. */
+  /**
+   * The path as the container sees it. Absent if the container mounts only a subfolder or a single file of the host
+   * path.
+   */
   readonly path?: string
   /** The mounted directory or file on the host. */
   readonly source: string
@@ -74,8 +77,8 @@ export function writableMounts(host: Shell): Async<Mount[]> {
 }
 
 /**
- * Returns the running containers that can write to a path, the one with the closest mount first. Fails like
- * `Shell.run`.
+ * Returns the running containers that can write to a host path, sorted so that the most specific mount comes first.
+ * Fails like `Shell.run`.
  */
 export function writersOf(path: string, host: Shell): Async<Writer[]> {
   return safeTry(async function* () {
@@ -114,21 +117,21 @@ export function containerShell(host: Shell, id: string, user: string, dataPath: 
 
 export interface TemporaryContainer {
   /**
-   * Identifies the container. A new container replaces one with the same key, so that a repeated step cleans up after a
-   * killed one.
+   * A stable key for the temporary container. Starting a container removes any older one with the same key, which
+   * cleans up after a killed run.
    */
   readonly key: string
   readonly image: string
-  /** Paths inside the container by their path on the host. */
+  /** The bind mounts, as a map from host path to container path. */
   readonly mounts?: ReadonlyMap<string, string>
   /** Connects the container to the host's network. By default, it has no network. */
   readonly usesHostNetwork?: boolean
 }
 
 /**
- * Starts a container of an image without its entrypoint, passes its ID to `use`, and removes it afterwards. Only its
- * root user has any privileges, and only over the mounted files. Fails with `task-failed` if the container does not
- * start, or with the failure of `use`.
+ * Starts a temporary container without the image's entrypoint, passes its ID to `use`, and removes it afterwards. All
+ * Linux capabilities are dropped, except those that root needs to manage the mounted files. Fails with `task-failed` if
+ * the container does not start, or with the failure of `use`.
  */
 export function withScratchContainer<T>(
   scratch: TemporaryContainer,
@@ -141,7 +144,8 @@ export function withScratchContainer<T>(
     `--name=${name}`,
     `--label=${SCRATCH_LABEL}=true`,
     `--network=${usesHostNetwork ? 'host' : 'none'}`,
-    // If the image names another user, Docker gives no capabilities even to commands that run as root.
+    // Start the container as root. If it started as the image's own user, even `docker exec` as root would get no Linux
+    // capabilities.
     '--user=0:0',
     '--cap-drop=ALL',
     ...['CHOWN', 'DAC_OVERRIDE', 'FOWNER'].map((capability) => `--cap-add=${capability}`),

@@ -20,10 +20,10 @@ const engineCases = ENGINES.map(
 const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
 
 /**
- * Walks the files once, and prints the engine and the path of each database. Only files that could be SQLite databases are opened:
- * their size is a multiple of the smallest page size, or they are named like one and may have been cut off. Line breaks in names are
- * swapped for \001, so that the line-based tools can be used.
- * $0: name of files that count as SQLite databases whatever they contain, other arguments: start of a find command
+ * Shell script that searches folders for databases, and prints the engine and path of each. It opens only files that
+ * could be SQLite databases: their size is a multiple of 512 bytes, or they have an extension such as `.db`. Line
+ * breaks in names are replaced with \001, so that line-based tools work.
+ * $0: a file name that always counts as an SQLite database, other arguments: start of a find command
  */
 const DETECT = String.raw`export LC_ALL=C
 [ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
@@ -55,19 +55,23 @@ export interface Search extends FileTree {
    */
   readonly sqliteName?: string | undefined
   /**
-   * The SQLite databases of the previous backup. If one has lost its header, it is damaged, and must not be treated as
-   * an ordinary file.
+   * The SQLite databases in the previous backup. If one of these files no longer has an SQLite header, it is damaged,
+   * and must not pass as an ordinary file.
    */
   readonly knownFiles?: readonly string[]
 }
 
-/** Returns the declared databases, and those that are recognized by their contents among the files. Fails with `unreachable`, or with `task-failed` if the host lacks a program. */
+/**
+ * Returns the databases listed in the config file, plus those detected by scanning the service's files. Fails with
+ * `unreachable`, or with `task-failed` if the host lacks a program.
+ */
 export function findDatabases(search: Search, programs: Programs): Async<Database[]> {
   const {declared = [], exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
   const isSelected = (path: string): boolean =>
     paths.some((root) => isWithin(path, root)) && !excludedPaths.some((excluded) => isWithin(path, excluded))
   return safeTry(async function* () {
-    // Wildcards match differently in find, so only plain paths are skipped here. tar applies the patterns afterwards.
+    // Skip only exclude patterns without wildcards in this scan, because find and tar match wildcards differently. tar
+    // applies all patterns later.
     const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', literalPattern(path)])]
     const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]
@@ -108,7 +112,7 @@ function withoutExcluded(candidates: readonly string[], search: Search, programs
     const included = new Set<string>()
     for (let start = 0; start < candidates.length; start += MAX_NAMES) {
       const names = candidates.slice(start, start + MAX_NAMES)
-      // Exit code 2 means that a file has vanished, which is no reason to stop the backup.
+      // Ignore exit code 2, which only means that a file was deleted during the scan.
       const listed = yield* new ResultAsync(programs.run(listingProgram(search, names), {accepted: [0, 1, 2]}))
       for (const name of names) if (isListed(name, listed)) included.add(name)
     }

@@ -3,7 +3,7 @@ import type {RemoteHost} from '../programs/program.js'
 import type {DeclaredDatabase, EngineName} from '../settings/database.js'
 import type {Shell} from './shell.js'
 
-/** A database that was detected or declared. */
+/** A database that was detected automatically or listed in the config file. */
 export interface Database {
   readonly engine: EngineName
   /** Identifies the database within its service: its path, or `postgresql://db.lan:5432/app`. */
@@ -22,15 +22,16 @@ export interface DumpContents {
   readonly tables: RowCounts
   /** The settings that the engine needs to recreate the server, such as its version and locale. */
   readonly settings: Readonly<Record<string, string>>
-  /** Databases of the server that are not in the dump, because the login may not read them. */
+  /** Databases that were left out of the dump, because the database user may not read them. */
   readonly skipped?: readonly string[]
 }
 
 /** The tools of an engine that runs as a server. Every step runs through a `Shell`, in a container or on the host. */
 export interface Dumper {
   /**
-   * Logs in to the running server with the declared login, or with the credentials that the shell already has. Fails if a tool is
-   * missing, the login is refused, or the server does not use `shell.dataPath`. The hint says how to fix that.
+   * Logs in to the running database server, with the credentials from the config file or else those in the shell's
+   * environment. Fails if a tool is missing, the login is refused, or the server does not use `shell.dataPath`. The
+   * hint says how to fix that.
    */
   connect(database: Database, shell: Shell): Async<Connection>
   /**
@@ -45,8 +46,8 @@ export interface Dumper {
 
 export interface Connection {
   /**
-   * Writes a consistent dump and the server's configuration files, and reads the dump to its end. The dump is uncompressed and
-   * has no timestamps, so that unchanged data is stored only once.
+   * Writes a consistent dump and the server's configuration files, then reads the dump back to check that it is
+   * complete. The dump is uncompressed and has no timestamps, so that unchanged data can be deduplicated.
    * @param folder an empty, private folder on the shell's host
    */
   dump(folder: string): Async<DumpContents>
@@ -59,7 +60,10 @@ export interface Engine {
   readonly title: string
   /** File names that identify a data directory. Every data directory has at least one of them at its top level. */
   readonly markers: readonly string[]
-  /** Shell condition that confirms that the directory `$1`, which contains a marker, is a data directory. */
+  /**
+   * Shell condition that succeeds if `$1` really is a data directory of this engine. It runs only on directories that
+   * contain one of the engine's typical files.
+   */
   readonly isDataDirectory: string
   /** The dump tools. Absent if the engine can be captured only by pausing or stopping it. */
   readonly dumper?: Dumper

@@ -19,8 +19,8 @@ const OPEN_FILES = String.raw`{
 const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
 
 /**
- * Fails with `refused` if a process has one of the databases among these files open. After a restore, it would keep
- * using the replaced files.
+ * Looks for databases among the files to restore, and fails with `refused` if a process has one open. That process
+ * would keep using the old files after the restore.
  */
 export function checkNotInUse(search: Search, programs: Programs): Async<void> {
   const host = new Shell(programs, search.host, undefined)

@@ -30,8 +30,8 @@ export interface Interruption {
 }
 
 /**
- * Returns how to pause or stop the programs that write to some files. Undefined if the service does not allow that, or
- * no writer is known.
+ * Finds the containers or systemd unit to pause or stop while database files are copied. Returns undefined if the
+ * service's settings forbid that, or if no program is known to write to the files.
  */
 export function interruptionOf(
   {consistency, unit}: Pick<ServiceSettings, 'consistency' | 'unit'>,
@@ -49,8 +49,9 @@ export function interruptionOf(
 }
 
 /**
- * Pauses or stops programs while `work` runs. One script on their host does both steps, and resumes them when its input ends. So they
- * also resume if the autopilot is killed or the connection breaks, in which case the result is a failure.
+ * Pauses or stops programs while `work` runs. A single script on their host suspends them, and resumes them when its
+ * stdin closes. They therefore also resume if the autopilot is killed or the connection breaks. In that case, the
+ * result is a failure.
  * @param onNotResumed called if the programs may still be paused or stopped
  */
 export function whileInterrupted<T>(

@@ -11,7 +11,7 @@ export function engineOf(name: EngineName): Engine | undefined {
   return ENGINES.find((engine) => engine.name === name)
 }
 
-/** Names a database for people: `PostgreSQL in /srv/immich/postgres`. */
+/** Returns a database's display name, such as `PostgreSQL in /srv/immich/postgres`. */
 export function titleOf({
   engine,
   name,

@@ -13,8 +13,8 @@ import {Shell} from './shell.js'
 export const NOBODY = '65534:65534'
 
 /**
- * Shell script that creates an empty data directory. It allows and prints `lost+found` and the folder for displaced
- * files.
+ * Shell script that creates the data directory $1, and fails if it already has contents. Two entries are tolerated and
+ * printed: `lost+found`, and the folder in which a restore keeps replaced files.
  */
 const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
 [ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
@@ -28,7 +28,10 @@ const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
  * know, but initdb needs a name.
  */
 const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
-/** Prints the ID of the image `$1`, or of the one that can be pulled as `$2`. */
+/**
+ * Shell script that prints the ID of the Docker image `$1`. If that image is missing, it pulls `$2` and prints its ID
+ * instead.
+ */
 const FIND_IMAGE = `id_of() { docker image inspect --format '{{.Id}}' -- "$1" 2>/dev/null; }
 id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
 
@@ -41,7 +44,10 @@ export interface DumpToLoad {
   readonly image?: string | undefined
 }
 
-/** Returns the image that made a dump, and pulls it if it is missing. Fails with `not-found`. */
+/**
+ * Finds the Docker image of the container in which a dump was made, and pulls it if it is missing. Fails with
+ * `not-found`.
+ */
 export function imageFor(
   {container}: StoredDump,
   imageOf: (id: string) => string,
@@ -67,8 +73,8 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
-    // The directory has entries such as `lost+found`, so load into a subdirectory: the engines accept only an empty
-    // one.
+    // Load the dump into a subdirectory first. Database servers initialize only an empty directory, and this one has
+    // entries such as `lost+found`.
     const inner = `${directory}/${SUBDIRECTORY}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
     const summary = yield* loadIntoEmpty(load, inner, directory, host)
@@ -101,8 +107,8 @@ function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key
 }
 
 /**
- * Loads a dump with the programs of the host, and throws the result away. A dump can run any command, so this needs root, in order to
- * run it as `nobody` and without a network. Fails with `not-supported` otherwise.
+ * Test-loads a dump with the host's database programs, and discards the result. A dump can run any command, so it is
+ * loaded as `nobody` and without a network. Setting that up requires root: fails with `not-supported` for other users.
  */
 export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<string> {
   return safeTry(async function* () {
@@ -117,7 +123,10 @@ export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<str
   })
 }
 
-/** Fails with `check-failed` at the first table whose row count is not the recorded one. Returns a summary. */
+/**
+ * Compares the row counts of a loaded database with those recorded at backup time, and returns a summary. Fails with
+ * `check-failed` at the first table that differs.
+ */
 export function compareRows(recorded: RowCounts, found: RowCounts): Result<string, Failure> {
   const counts = new Map(Object.entries(found))
   for (const [table, rows] of Object.entries(recorded)) {

@@ -11,7 +11,7 @@ import type {Shell} from './shell.js'
 export interface Stage {
   readonly service: ServiceSettings
   readonly host: Shell
-  /** A private folder on the host. A file at `folder + path` is stored as `path`. */
+  /** The private staging folder on the host. The staged file `folder + path` appears in the backup as `path`. */
   readonly folder: string
 }
 
@@ -33,7 +33,7 @@ export interface Outcome {
   readonly problem?: Problem
 }
 
-/** Returns what the user can do about a database that is in use and was not captured consistently. */
+/** Returns advice for the user when a running database could not be backed up consistently. */
 export function remedyFor(service: ServiceSettings, writers: readonly Writer[], obstacle: Failure | undefined): string {
   if (obstacle?.hint !== undefined) return obstacle.hint
   if (needsConsistency(service, writers)) return `Set consistency: pause for ${service.name} in the config file`
@@ -42,7 +42,8 @@ export function remedyFor(service: ServiceSettings, writers: readonly Writer[], 
 }
 
 /**
- * True if a database's writers could be paused or stopped, but the service's `consistency` setting does not allow it.
+ * True if pausing or stopping the application would give a consistent database backup, but the service's `consistency`
+ * setting forbids it.
  */
 export function needsConsistency(service: ServiceSettings, writers: readonly Writer[]): boolean {
   return service.consistency === undefined && interruptionOf({...service, consistency: 'pause'}, writers) !== undefined

@@ -15,8 +15,8 @@ import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './
 import {Shell} from './shell.js'
 
 /**
- * Prints the manifest in `$1`, if there is one. Links and special files in that folder are refused, because they would make the
- * scripts read files of the host.
+ * Shell script that prints the database manifest in the restored folder `$1`, if there is one. It fails if the folder
+ * contains links or special files, through which a crafted backup could read files of the host.
  */
 const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 [ -z "$(find "$1" ! -type f ! -type d -print -quit)" ] || { echo "${METADATA_FOLDER} in the backup has links or special files" >&2; exit 1; }
@@ -39,8 +39,8 @@ export interface LoadedDatabases {
 }
 
 /**
- * Returns the image on this host for an image ID that the backup recorded. For an image that has to be built from the restored
- * files, it returns the step that builds it.
+ * Maps a Docker image ID from a backup to the matching image on this host. If that image must first be built from the
+ * restored files, returns a function that builds it.
  */
 export type ImageOf = (id: string) => string | (() => Async<string>)
 
@@ -52,8 +52,8 @@ export interface DatabaseTargets {
 }
 
 /**
- * Checks that the dumps of a backup can be loaded on a host, before anything is changed. Returns the step that creates their data
- * directories, which must be missing or empty by then. That step fails with `check-failed` if a dump is damaged.
+ * Checks that a backup's database dumps can be loaded on a host, before anything is changed. Returns a function that
+ * loads them. It needs missing or empty data directories, and fails with `check-failed` if a dump is damaged.
  */
 export function prepareDatabases(
   metadata: Metadata,
@@ -79,7 +79,8 @@ export function prepareDatabases(
         return fail('refused', `${titleOf(dump)} would be loaded as root`, {
           hint: 'Restore with --to DIR, and load the dump by hand',
         })
-      // Remove the temporary server of a killed restore, which would otherwise keep writing to the directory.
+      // Remove any temporary database server left by a killed restore, because it would keep writing to the data
+      // directory.
       if (dump.container !== undefined) await removeScratchContainer(directory, host)
       const isBuiltLater = dump.container !== undefined && typeof targets.imageOf?.(dump.container.image) === 'function'
       loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
@@ -100,7 +101,7 @@ export function prepareDatabases(
 }
 
 export interface TestedDatabases extends LoadedDatabases {
-  /** For each data directory of the original: the directory below `scratch` that was created from its dump. */
+  /** Maps each original data directory to the temporary directory into which its dump was loaded. */
   readonly directories: ReadonlyMap<string, string>
 }
 
@@ -143,11 +144,11 @@ export function testDatabases(
   })
 }
 
-/** Checks every SQLite database below `root`, including those that were read like other files. */
+/** Checks every SQLite database below `root`, including those that were backed up as plain files. */
 function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: Shell): Async<LoadedDatabases> {
   const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))
   const realRoot = fs.realpathSync(root)
-  // A link in the restored tree may lead to a database of this machine.
+  // A symbolic link among the restored files could point to a live database on this machine.
   const isInside = (file: string): boolean =>
     fs.existsSync(file) && fs.realpathSync(file) === realRoot + file.slice(root.length)
   const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0
@@ -159,7 +160,8 @@ function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: She
     for (const file of files) {
       const name = `SQLite in ${file.slice(root.length)}`
       if (!isInside(file)) return fail('check-failed', `${name} is missing`)
-      // Skip a database with a rollback journal. Applying it would delete any file that it names as its super-journal.
+      // Skip a database with a rollback journal. SQLite would apply the journal, and a crafted one can make it delete
+      // any file (the "super-journal").
       if (hasData(`${file}-journal`)) continue
       const mergesWal = hasData(`${file}-wal`)
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file

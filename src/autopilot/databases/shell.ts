@@ -40,7 +40,7 @@ export class Shell {
     }))
   }
 
-  /** Returns a shell whose scripts also run after an interruption, for cleaning up. */
+  /** Returns a shell for cleanup, whose scripts still run after Ctrl-C. */
   uninterruptible(): Shell {
     return new Shell(this.programs.uninterruptible(), this.host, this.dataPath, this.prefix)
   }

@@ -5,9 +5,12 @@ import type {Target} from '../settings/target.js'
 
 /** A kind of destination, registered in `list.ts`. */
 export interface DestinationKind {
-  /** True if the settings of a target describe a destination of this kind. */
+  /** True if this driver handles the given service and destination settings. */
   matches(target: Target): boolean
-  /** Returns the folder or URL from the settings. Absent if the driver itself detects targets that share a destination. */
+  /**
+   * Returns the destination's folder or URL, which is used to detect two destinations with the same address. Absent if
+   * the driver detects that itself.
+   */
   addressOf?(target: Target): string | undefined
   /**
    * Opens the destination. This is called for every operation, so it must be cheap. Shared state belongs in

@@ -14,7 +14,7 @@ import type {DestinationKind} from './kind.js'
 import {proxmoxStorage} from './proxmox-storage/destination.js'
 import {resticRepository} from './restic/destination.js'
 
-/** All kinds of destinations. A target uses the first kind that matches its settings. */
+/** All destination drivers. The first one that matches a destination's settings is used. */
 const DESTINATIONS: readonly DestinationKind[] = [proxmoxStorage, resticRepository, archiveFolder]
 
 /** The sources and destinations that ship with the autopilot. */
@@ -45,8 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Check the addresses for duplicates too. Two empty destinations cannot be recognized as the same from their
-      // listings.
+      // Refuse to write if another configured destination has the same address. Comparing their backups would not
+      // reveal that while both are empty.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

@@ -10,7 +10,10 @@ import type {DestinationSettings} from '../settings/settings.js'
 import {isFolderResponsive, unmounted} from '../state/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 
-/** The file that identifies a backup folder. If the folder's disk is not mounted, the marker is missing. */
+/**
+ * The name of the marker file that holds a backup folder's unique ID. If this file is missing from a known folder, its
+ * disk is probably not mounted.
+ */
 const MARKER = '.homelab-backups'
 const MAX_MARKER_BYTES = 4096
 /** How long to wait for a folder to respond. It is long enough for a sleeping disk or server to wake up. */
@@ -20,12 +23,12 @@ const DISCONNECTED = new Set(['EHOSTDOWN', 'EHOSTUNREACH', 'EIO', 'ENODEV', 'ENO
 
 /** The root folder of a destination on this machine. */
 export interface MarkedFolder {
-  /** The ID in the marker. Absent if the folder was never used. */
+  /** The unique ID stored in the backup folder's marker file. Absent if the folder was never used. */
   readonly medium?: string
   /** Device number of the filesystem on which the folder is, or on which it would be created. */
   readonly device: number
   /**
-   * Fails if the disk has been removed or swapped since the folder was opened. Call it before reporting a replica as
+   * Fails if the disk has been removed or swapped since the folder was opened. Call it before reporting a backup as
    * stored, missing or damaged.
    */
   check(): Result<void, Failure>
@@ -34,9 +37,10 @@ export interface MarkedFolder {
 type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
 
 /**
- * Checks that a folder responds, and that it is on a disk that the destination has used or adopted. Fails with `unreachable`, or
- * with `refused` and the reason `folder-away`, if it is not; `isUnreachableFailure` recognizes both.
- * @param create create the folder and its marker on first use; ignored if `folderUse` is `read`
+ * Checks that a backup folder responds and is on the expected disk: one that was used before, or accepted with `backup
+ * adopt`. Fails with `unreachable` if the folder does not respond, and with `refused` and the reason `folder-away` if
+ * the disk is wrong or missing. `isUnreachableFailure` recognizes both.
+ * @param create create the folder and its marker file on first use; ignored if `folderUse` is `read`
  */
 export function openMarkedFolder(
   root: string,
@@ -80,9 +84,9 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 }
 
 /**
- * Requires `backup adopt` before a folder without a marker is used, because on the lost machine it was on its own disk.
- * The next backup would otherwise treat the folder as new and fill the system disk. Returns true if the folder has to
- * be adopted.
+ * After a recovery, blocks backups to a folder that has no marker file until the user runs `backup adopt`. On the old
+ * machine, the folder was on a separate disk that may not be mounted yet, so backups could fill the system disk.
+ * Returns true if the folder is blocked.
  */
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})
@@ -91,12 +95,15 @@ export async function requireAdoption(root: string, destination: Named, autopilo
   return true
 }
 
-/** Returns the command that accepts another disk or repository for a destination. */
+/** Returns the command with which the user confirms that a destination now has a different disk or repository. */
 export function adoptCommand({isPrimary, name}: Named): string {
   return `homelab autopilot backup adopt${isPrimary ? '' : ` ${shellWord(name)}`}`
 }
 
-/** Probes each folder once per run, so that a dead server delays only the first service. */
+/**
+ * Checks only once per run whether each backup folder responds, so that an unreachable file server delays only the
+ * first service.
+ */
 class FolderProbes {
   readonly #answers = new Map<string, Promise<boolean>>()
 
@@ -108,8 +115,8 @@ class FolderProbes {
 }
 
 /**
- * Records a marker ID as valid for a folder. The first ID is stored under the folder's path, and each further one under
- * its own key.
+ * Records a disk ID as valid for a backup folder. The first ID is stored under the folder's path. The IDs of further
+ * disks get their own keys.
  */
 function recordMarkerId(root: string, id: string, {state}: Autopilot): void {
   state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
@@ -123,7 +130,10 @@ function adoptionKey(root: string, id: string): string {
   return `marker ${printable(id)} ${root}`
 }
 
-/** Makes a marker ID safe to print, because anyone with write access to the folder controls it. */
+/**
+ * Makes the disk ID from a backup folder's marker file safe to print, because anyone with write access to the folder
+ * can change it.
+ */
 function printable(id: string): string {
   return /^[\w-]{1,64}$/.test(id) ? id : createHash('sha256').update(id).digest('hex')
 }
@@ -153,7 +163,7 @@ function createMarker(folder: SharedFolder): string {
     folder.createText(MARKER, `${id}\n`)
     return id
   } catch (error) {
-    // Another process may have just created the marker.
+    // Another process may have just created the marker file. Use its ID in that case.
     if (codeOf(error) === 'EEXIST') return folder.readText(MARKER, MAX_MARKER_BYTES).trim()
     throw error
   }

@@ -24,7 +24,7 @@ export interface ReadOptions {
   readonly end?: number
   /** Every chunk but the last has exactly this size. Default: 1 MiB. */
   readonly chunkBytes?: number
-  /** A buffer that the chunks reuse in rotation. Its size must be a multiple of `chunkBytes`. */
+  /** A buffer to reuse for the chunks, as a ring buffer. Its size must be a multiple of `chunkBytes`. */
   readonly memory?: Buffer | undefined
   /** Read from the storage medium instead of the page cache. */
   readonly fromMedium?: boolean
@@ -38,8 +38,8 @@ export interface ReadOptions {
  */
 export class SharedFolder {
   /**
-   * A path that leads to the open folder even if someone replaces the folder with a link. Without /proc, this is the
-   * ordinary path.
+   * A path under /proc/self/fd that keeps referring to the open folder even if someone replaces the folder with a
+   * symbolic link. Without /proc, this is the ordinary path.
    */
   readonly #anchor: string
   #descriptor: number | undefined
@@ -72,7 +72,10 @@ export class SharedFolder {
     }
   }
 
-  /** Like `open`, but creates missing subfolders. The root must exist, because it may be the mount point of a missing disk. */
+  /**
+   * Like `open`, but creates missing subfolders. The root folder is never created, because its absence may mean that a
+   * disk is not mounted.
+   */
   static create(root: string, ...subfolders: readonly string[]): SharedFolder {
     return SharedFolder.#walk(root, subfolders, true)
   }
@@ -169,13 +172,13 @@ export class SharedFolder {
   }
 
   /**
-   * Opens an unfinished file for reading and writing. The caller must check its contents with `chunksOf`.
-   * @returns undefined if the file is missing or empty, or if someone else may have planted it: it has a second hard link, or its
-   * owner or mode differs from that of a new file
+   * Reopens a partly written file to resume writing. The caller must check its contents with `chunksOf`.
+   * @returns undefined if the file is missing or empty. Also undefined if someone else may have created it: it has a
+   * second hard link, or its owner or mode differs from that of a new file.
    */
   async reopenFile(name: string): Promise<FileHandle | undefined> {
     if (this.stat(name)?.isFile() !== true) return undefined
-    // FAT and SMB mounts assign their own owner and mode, so only a new file shows what to expect.
+    // Create a test file to learn the expected owner and mode, because FAT and SMB mounts assign their own.
     const probe = `${name}.${randomBytes(4).toString('hex')}${UNFINISHED}`
     this.createText(probe, '')
     const expected = this.stat(probe)
@@ -298,8 +301,9 @@ export function codeOf(error: unknown): string | undefined {
 }
 
 /**
- * Evicts a file from the page cache. Neither Node.js nor Bun has posix_fadvise, so GNU dd calls it on the open descriptor. Without
- * GNU dd, or on a filesystem that ignores the advice, the next read may still come from the cache.
+ * Evicts a file from the page cache by running GNU dd on its open descriptor, because neither Node.js nor Bun offers
+ * posix_fadvise. Without GNU dd, or on a filesystem that ignores the request, the next read may still come from the
+ * cache.
  */
 async function dropCache(file: FileHandle): Promise<void> {
   // Flush first, because the kernel evicts only pages that have been written out. Read-only filesystems may reject the

@@ -76,8 +76,8 @@ export class SigningKey {
 const importKey = memoize((seed: string) => new SigningKey(Buffer.from(seed, 'base64url')), 1)
 
 /**
- * Returns this installation's key, and by default generates it unless `folderUse` is `read`. Returns undefined if the key cannot be read,
- * because an unsigned backup is better than none.
+ * Returns this installation's signing key. By default, a missing key is generated, except in read-only commands.
+ * Returns undefined instead of failing if the key cannot be read, because an unsigned backup is better than none.
  */
 export function signingKeyOf(
   {installation: {folderUse, keyFile}}: Autopilot,

@@ -53,7 +53,8 @@ const summarySchema = z.object({
 /** Parses the summary in a manifest or a snapshot tag. Returns an empty summary if the value is malformed. */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // Skip findings of unknown kinds, which a later version may store, so that the holds of the known findings survive.
+  // A later version may store kinds of findings that this version does not know. Skip only those, so that the backups
+  // kept for the other findings stay protected from deletion.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

@@ -18,7 +18,7 @@ export interface ManualStep {
   readonly finding?: string
 }
 
-/** The drill's name and time target, which are recorded with each step. */
+/** The drill's name and its target recovery time, which are recorded with each step. */
 type Planned = Pick<Drill, 'name' | 'targetMs'>
 
 interface Practised extends Partial<Omit<RestoreTestResult, 'run' | 'seconds'>> {

@@ -8,7 +8,10 @@ export interface GuestBackupStorage {
   readonly node: string
 }
 
-/** Needed and available space on a Proxmox storage once retention keeps the maximum number of guest backups. */
+/**
+ * The space needed and available on a Proxmox storage, once the number of guest backups has reached the maximum that
+ * retention keeps.
+ */
 export interface StorageCapacity {
   readonly storage: string
   /** The node that the storage belongs to. Absent for shared storages. */

@@ -16,8 +16,8 @@ import type {Programs} from '../programs/program.js'
 const MIB = 2 ** 20
 const SAMPLE_BYTES = 256 * MIB
 /**
- * Minimum data size for a restic dry run. For less data, the estimate is not worth the seconds it takes to create a
- * repository.
+ * Below this data size, restic's compression is not measured with a dry run, because the result is not worth the
+ * seconds it takes to create a repository.
  */
 const MIN_DRY_RUN_BYTES = 8 * MIB
 /**

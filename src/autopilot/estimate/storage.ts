@@ -21,7 +21,7 @@ export interface ServiceEstimate extends Methods {
   readonly type: string
   /** Current size of the service's data. */
   readonly sizeBytes: number
-  /** Number of backups now, and once retention keeps the maximum number. */
+  /** The number of backups that exist now, and the maximum number that retention will keep. */
   readonly backups: {readonly now: number; readonly full: number}
   readonly changes: ChangeBasis
   /** The storage and node that receive the backups. Only set for guests. */
@@ -43,13 +43,13 @@ export interface EstimateOptions {
   readonly signal: AbortSignal
   readonly onStart?: (service: string) => void
   /**
-   * Skips reading file contents and listing backups. Data without a recorded backup is then assumed to be
-   * incompressible.
+   * Makes the storage estimate faster by not reading file contents or listing backups. Data that has never been backed
+   * up is then assumed to be incompressible.
    */
   readonly isQuick?: boolean
 }
 
-/** Estimates how much storage backups need with each method. */
+/** Estimates how much storage the backups need as archives, in restic, with vzdump and on Proxmox Backup Server. */
 export class StorageEstimates {
   readonly #needs = new Map<string, StorageNeed>()
 
@@ -59,7 +59,10 @@ export class StorageEstimates {
     return isInCluster(service) ? this.#guest(service) : this.#files(service, isQuick)
   }
 
-  /** Estimates one service at a time, because a single estimate already saturates the disk and the CPU. */
+  /**
+   * Estimates the backup storage for all services. They are measured one at a time, because measuring one already
+   * saturates the disk and the CPU.
+   */
   async all(
     services: readonly ServiceSettings[],
     {isQuick, onStart, signal}: EstimateOptions,

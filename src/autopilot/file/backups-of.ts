@@ -12,8 +12,8 @@ import type {RawBackup, RawCopy} from './schema.js'
 const DEFAULT_SCHEDULE = '03:30'
 const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
 /**
- * Minimum number of backups that `retention_days` keeps, so that a long series of failed backups cannot expire them
- * all.
+ * Minimum number of backups that the `retention_days` setting always keeps. Otherwise all backups could expire while
+ * new ones keep failing.
  */
 const MIN_KEPT = 3
 
@@ -104,7 +104,10 @@ function syncJobs({proxmox_backup_server: source}: RawBackup) {
 const SYNC_KEYS = /^(?:name|place|schedule|target_datastore|target_server)$/
 const RESTIC_KEYS = /^(?:repository|environment_file)/
 
-/** Returns the keys of `backup` that have no effect because of other settings, each with the reason. */
+/**
+ * Returns the keys in the config file's `backup` section that have no effect because of other settings, each with the
+ * reason.
+ */
 export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
   const syncJobKeys = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>

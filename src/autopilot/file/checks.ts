@@ -47,7 +47,10 @@ export function checkFile(value: unknown): Finding[] {
   ]
 }
 
-/** Reports `hypervisor_host` if the config file also sets `hypervisor.host` or `hypervisor.context`. */
+/**
+ * Reports a conflict if the config file sets both `hypervisor_host` and either `hypervisor.host` or
+ * `hypervisor.context`.
+ */
 function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
@@ -55,7 +58,10 @@ function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Findin
   return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep only one of the two keys'}]
 }
 
-/** Finds guests that two services update. Rolling back one service's update would also roll back the other's. */
+/**
+ * Finds guests that are updated by two different services in the config file. That is an error, because rolling back
+ * one service's update would also undo the other's.
+ */
 function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[]): Finding[] {
   return services.flatMap((service, index) => {
     const {update, vmid} = service
@@ -198,7 +204,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
   return findings
 }
 
-/** Returns the keys of a service that belong to other service types, each with a suggested fix. */
+/** Returns the config keys of a service that are only valid for other service types, each with a suggested fix. */
 function foreignSettings(service: Fields, {settings, withoutFiles = ''}: ServiceKind) {
   return Object.keys(service).flatMap((key) => {
     const types = SERVICES.filter((kind) => key in kind.settings).map((kind) => `type: ${kind.type}`)
@@ -223,8 +229,8 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
         : [{path: [...at, name], message: 'is missing', remedy: `add ${name}, or ${name}_command`}]
     }
 
-    // The legacy syntax (`type: webhook` with a `format`) skips the schema of the actual channel type, so check its
-    // required settings here.
+    // A notification channel in the legacy syntax (`type: webhook` with a `format`) is not validated by the schema of
+    // its real type. So check its required settings here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
       : [{path: [...at, name], message: 'is missing', remedy: `add ${name} to the channel`}]
@@ -276,7 +282,8 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
         },
       ]
     }),
-    // Skip plugin options, because a key such as `password` may mean something else to a plugin.
+    // Do not check plugin options for conflicting secrets, because a key such as `password` may mean something else to
+    // a plugin.
     ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),
   ]
 }

@@ -11,7 +11,7 @@ import {pluginOf} from './plugins.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** The contents of a new config file, apart from the guests and storages of the cluster. */
+/** The user's choices for a new config file. The guests and storages of the cluster are passed separately. */
 export interface DraftChoices {
   readonly context?: string | undefined
   readonly hosted?: readonly FoundService[]
@@ -78,7 +78,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   return `${lines.join('\n')}\n`
 }
 
-/** Returns the top-level entries that these services need, such as their ESXi hosts, without duplicates. */
+/** Returns the top-level config entries that these services need, such as their ESXi hosts, without duplicates. */
 export function declarationsOf(hosted: readonly FoundService[]): Declaration[] {
   return [...new Set(hosted.flatMap(({declaration}) => declaration ?? []))]
 }
@@ -99,8 +99,8 @@ const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", reposit
 const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
 
 /**
- * Returns the entry of a guest that needs its own settings. The `helper-script` strategy appears only as a commented
- * example.
+ * Returns the config file lines for a guest that needs its own settings. Updates by a community helper script are only
+ * suggested, as a commented-out example.
  */
 function guestLines(service: AutopilotDraft['services'][number]): string[] {
   const {hasHelperScript, name, packages, storage, type, vmid} = service
@@ -153,9 +153,9 @@ export function hostedLines(hosted: readonly FoundService[], taken: Set<string>)
 }
 
 /**
- * Discovers the services that run on hosts. Fails with the failure of the first host that cannot be scanned, such as
+ * Discovers the services that run on hosts. If a host cannot be scanned, fails with that host's error, such as
  * `unreachable`.
- * @param hosts SSH destinations, `localhost` for this machine, or e.g. `plugin:incus`
+ * @param hosts SSH destinations, `localhost` for this machine, or a plugin such as `plugin:incus`
  * @param configFile the config file, next to which the plugins are stored
  */
 export async function servicesOnHosts(

@@ -3,7 +3,7 @@ import {isMap, isScalar, isSeq, parseDocument, type YAMLMap} from 'yaml'
 /** The position of a service entry in the text of a config file. */
 interface Item {
   readonly name: string
-  /** Offsets of the entry's dash, and of the end of its value. */
+  /** Text offsets of the YAML list entry: where its leading dash is, and where its value ends. */
   readonly start: number
   readonly end: number
 }
@@ -12,7 +12,7 @@ interface Services {
   /** The text of the config file, with inline lists converted so that each service has its own lines. */
   readonly text: string
   readonly items: readonly Item[]
-  /** End of the key `services`; absent if there is none. */
+  /** Text offset at which the key `services` ends in the config file. Absent if there is no such key. */
   readonly keyEnd?: number
 }
 
@@ -83,7 +83,7 @@ function servicesIn(text: string, section = 'services'): Services {
   return {text, items, ...(keyEnd !== undefined && {keyEnd})}
 }
 
-/** Returns the start of the line after a value, whose range may include the line break at its end. */
+/** Returns the offset of the line after a YAML value. The value's range may or may not include its final line break. */
 function nextLine(text: string, end: number): number {
   const at = text.indexOf('\n', text[end - 1] === '\n' ? end - 1 : end)
   return at === -1 ? text.length : at + 1

@@ -3,8 +3,8 @@ import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settin
 import {CLUSTER_EXPORT, isInCluster, storesFiles} from '../settings/target.js'
 
 /**
- * Returns the internal service under which the cluster exports are stored.
- * @param stateFolder holds the exports if the primary destination cannot store files
+ * Returns the internal service that backs up the cluster's configuration.
+ * @param stateFolder where those backups are stored if the primary destination cannot store files
  */
 export function exportService(settings: AutopilotSettings, stateFolder: string): ServiceSettings {
   const service = {name: CLUSTER_EXPORT, type: CLUSTER_EXPORT, backup: true, paths: [], exclude: []}
@@ -15,7 +15,10 @@ export function exportService(settings: AutopilotSettings, stateFolder: string):
   return {...service, primary}
 }
 
-/** True if `backup.root` may be the path of a Proxmox storage on the nodes, and so need not exist on this machine. */
+/**
+ * True if the `backup.root` setting might refer to a Proxmox storage on the nodes. In that case, the folder need not
+ * exist on this machine.
+ */
 function mayBeOnNodes({backup, guests, services}: AutopilotSettings): boolean {
   if ((backup.repository ?? backup.storage ?? backup.server ?? backup.path) !== undefined) return false
   const stored = services.filter((service) => service.backup)

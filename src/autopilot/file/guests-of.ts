@@ -9,8 +9,9 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {RawCommon, RawService} from './schema.js'
 
 /**
- * Splits the cluster's guests for `guests: all`. `listed` has the guests with a service in the config file, by service
- * name. `unlisted` has all other guests, including deleted ones, unless `except` excludes them.
+ * Splits the cluster's guests into two groups when the config file has `guests: all`. `listed` has the guests with
+ * their own entry in the config file, by service name. `unlisted` has all other guests that are not excluded, including
+ * deleted ones.
  */
 export function guestServices(
   known: readonly KnownGuest[],
@@ -30,7 +31,10 @@ export function exceptMatcher(except: RawCommon['except'] = []): (guest: Selecte
   return parseExcept(except.map(String)).unwrapOr(() => false)
 }
 
-/** Returns a warning for each name or VMID in `except` that matches no guest, because it may be a typo. */
+/**
+ * Returns a warning for each name or VMID in the config file's `except` list that matches no guest, because it may be a
+ * typo.
+ */
 export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<RawCommon, 'except'>): string[] {
   const isUsed = (text: string): boolean => known.some((guest) => parseExcept([text]).unwrapOr(() => true)(guest))
   return except
@@ -39,7 +43,9 @@ export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<R
     .map((text) => `except lists ${text}, but no guest has that name or VMID`)
 }
 
-/** Returns the config file entry that is implied for a guest by `guests: all`. */
+/**
+ * Returns the default service entry for a guest that is not listed in the config file, but is covered by `guests: all`.
+ */
 export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): RawService {
   return {
     name: service,

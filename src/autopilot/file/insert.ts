@@ -12,7 +12,10 @@ export interface Insertion {
   /** The service that gets the setting. Default: the top level of the config file. */
   readonly service?: string
   readonly keys: readonly string[]
-  /** The items of an array are appended to the list at `keys`. Any other value needs a key that is not set yet. */
+  /**
+   * The value to add to the config file. If it is an array, its items are appended to the existing list. Otherwise, the
+   * config key must not be set yet.
+   */
   readonly value: unknown
 }
 
@@ -22,8 +25,8 @@ export function definesService(text: string, name: string): boolean {
 }
 
 /**
- * Adds a setting to YAML text, and keeps its comments and layout. Fails with `not-supported` if the new text would differ in
- * anything else, as happens when the target is shared through an anchor.
+ * Adds a setting to YAML text, and keeps its comments and layout. Fails with `not-supported` if the edit would also
+ * change other values, for example through a YAML anchor.
  */
 export function insertSetting(text: string, {keys, service, value}: Insertion): Result<string, Failure> {
   const before = valuesOf(text)
@@ -58,14 +61,20 @@ function valueAt(root: unknown, path: Path): unknown {
   return path.reduce((value, key) => (value as Container | null | undefined)?.[key], root)
 }
 
-/** Returns a copy of `root` with the insertion. Values that are shared through an anchor change in one place only. */
+/**
+ * Returns a copy of the parsed config with the new setting added. A value that is shared through a YAML anchor changes
+ * in one place only.
+ */
 function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
   if (key === undefined) return Array.isArray(root) ? root.concat(value) : value
   const inner = withValue(valueAt(root, [key]), rest, value)
   return Array.isArray(root) ? root.with(Number(key), inner) : {...(root as Container), [key]: inner}
 }
 
-/** A top-level key may also be under `global`. Paths start with the index of the YAML document. */
+/**
+ * Returns the path of the YAML section that should hold a top-level config key: either the root or `global`. The path
+ * starts with the index of the YAML document.
+ */
 function sectionPath(documents: readonly unknown[], key: string): Path {
   return valueAt(documents, [0, 'global', key]) === undefined ? [0] : [0, 'global']
 }
@@ -84,7 +93,10 @@ function servicePath(documents: readonly unknown[], name: string): Path | undefi
   return candidates.find((path) => valueAt(documents, [...path, 'name']) === name)
 }
 
-/** Follows the path as far as it exists, and adds the rest. Returns undefined for a node that cannot be extended. */
+/**
+ * Inserts a value into YAML text at a key path, creating any missing keys. Returns undefined if the path reaches a YAML
+ * node that cannot be extended.
+ */
 function insertInto(text: string, node: unknown, path: Path, value: unknown): string | undefined {
   const [key, ...rest] = path
   if (isSeq(node)) {
@@ -139,7 +151,10 @@ function insertLines(text: string, position: number, column: number, lines: read
   return complete.slice(0, nextLine) + added + complete.slice(nextLine)
 }
 
-/** Returns where the last value of a node or pair ends. The range of a block also covers the comments that follow it. */
+/**
+ * Returns the text offset at which the last value inside a YAML node ends. The parser's own range is not used, because
+ * it includes trailing comments.
+ */
 function contentEnd(item: unknown): number {
   if ((isMap(item) || isSeq(item)) && !item.flow) return contentEnd(item.items.at(-1))
   if (isNode(item)) return rangeOf(item)[1]

@@ -41,7 +41,7 @@ export interface AutopilotOptions {
   readonly signal: AbortSignal
   /** Text to validate instead of the contents of the config file. */
   readonly text?: string
-  /** Texts to check instead of those of files in `services.d`, by path. */
+  /** Texts to validate instead of the contents of files in `services.d`, by path. */
   readonly serviceTexts?: ReadonlyMap<string, string>
   /** The guests of the cluster, for `guests: all`; absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
@@ -57,7 +57,7 @@ export function newAutopilotFile(environment: AppEnvironment, file: string | und
     : path.resolve(environment.cwd, named)
 }
 
-/** Path of the signing key, relative to the config folder. */
+/** Path of the key that signs backups, relative to the config folder. */
 export const SIGNING_KEY = 'secrets/backup-key'
 
 /** Returns the folder for the temporary config files that `autopilot recover` works with. */
@@ -111,11 +111,10 @@ export function existingText(file: string): string | undefined {
 }
 
 /**
- * Loads the config file and the files in `services.d` next to it. An approved project is read in its approved version,
- * even if it has changed since.
- * Fails with `not-found` if there is no approved or default config file, and with `config-invalid`, listing the
- * problems of all files, if one is unreadable or invalid. Passes on the failure if the approved version cannot be
- * located.
+ * Loads the config file and the files in `services.d` next to it. If the user has approved a version of these files,
+ * that version is read, even if they have changed since.
+ * Fails with `not-found` if there is no approved or default config file. Fails with `config-invalid`, listing all
+ * problems, if a file is unreadable or invalid. Also fails if the approved version cannot be located.
  */
 export function loadAutopilot(
   environment: AppEnvironment,
@@ -140,7 +139,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
         crossChecks,
       }),
     )
-  // Skip the permission check for text that is not saved yet, because saving sets safe permissions.
+  // Skip the file permission check for config text that is not saved yet, because saving sets safe permissions.
   const main = parse(checkFile).andThen((raw) =>
     options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
   )
@@ -169,8 +168,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const isExported = listed.isExportEnabled && (listed.monitoring.cluster || hasFiles)
   const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
   const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
-  // With `guests: all`, unknown service names are only warnings: deleting a guest must not make the config file
-  // invalid.
+  // If the config file selects all guests automatically, an unknown service name is only a warning. Otherwise, deleting
+  // a guest could make the config file invalid.
   const areAll = settings.guests === undefined
   const duplicateServices = duplicates(settings.services.map(({name}) => name))
   // The primary destination is named `backup`, so no copy destination may use that name.
@@ -198,7 +197,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   ]
   const list = [...(main.value.drills === undefined ? ['global'] : []), 'drills']
   const drills = drillProblems(settings, areAll).map((problem) => ({...problem, path: [...list, ...problem.path]}))
-  // Parse the config file again to report the drill problems, because only the parser knows their line numbers.
+  // Parse the config file again to report the problems in its `drills` section, because only the parser knows their
+  // line numbers.
   const located = drills.length === 0 ? undefined : parse(() => drills)
   const all = [
     ...crossFileProblems.map((problem): Problem => ({file: file.value, ...problem})),
@@ -212,7 +212,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
 }
 
-/** Finds copy settings that would never produce a copy, for example because a service was renamed. */
+/** Finds settings for backup copies that would never produce a copy, for example because a service was renamed. */
 function copyProblems({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((destination) => {
     const {repository, root, server, storage} = destination.backup
@@ -251,8 +251,8 @@ function invalid(problems: readonly Problem[]): Failure {
 }
 
 /**
- * Returns the path of the config file that commands use, without reading it. Fails with `not-found` if there is none,
- * or only an unapproved one in the current folder.
+ * Returns the path of the config file that commands use, without reading it. Fails with `not-found` if there is none. A
+ * config file in the current folder counts only if the user has approved it.
  */
 export function findAutopilotFile(
   environment: AppEnvironment,
@@ -280,8 +280,8 @@ export function findAutopilotFile(
 }
 
 /**
- * Makes commands such as `runs` and `resume` use the temporary config file of a recovery until the real one is
- * installed.
+ * Remembers the temporary config file of a disaster recovery. Commands such as `runs` and `resume` use it until the
+ * real config file is installed.
  */
 export function rememberRecoveryFile(environment: AppEnvironment, file: string | undefined): void {
   const pointer = recoveryPointer(environment)
@@ -296,7 +296,7 @@ function recoveryPointer(environment: AppEnvironment): string {
 
 /**
  * Reads a config file after checking that other users cannot change it.
- * @param source the approved copy of the file, or the file itself
+ * @param source the path to read: the saved copy that the user approved, or the file itself
  */
 function read(file: string, source: string, {uid}: AppEnvironment): Result<string, Problem[]> {
   try {

@@ -3,7 +3,10 @@ import {kindOf} from '../services/list.js'
 import type {Platform} from '../settings/platform.js'
 import type {RawService} from './schema.js'
 
-/** Returns the NAS system on which a service runs, if another service with the same `host` describes one. */
+/**
+ * Returns the NAS system, such as Unraid, on which a service runs. The config file must list the NAS as a service with
+ * the same `host`.
+ */
 export function platformOf(service: RawService, services: readonly RawService[]): Platform | undefined {
   const kind = kindOf(service)
   if (kind.platform !== undefined || !('host' in kind.settings)) return undefined

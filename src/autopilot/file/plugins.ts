@@ -45,13 +45,17 @@ function findPlugin(name: string, {approved, file, uid}: Project): Result<string
   const beside = (config: string): string => path.join(path.dirname(config), FOLDER, name)
   return (approved?.locate() ?? ok(file)).andThen((source) => {
     if (pluginFileProblems(beside(source), uid).length === 0) return ok(fs.realpathSync(beside(source)))
-    // Report problems for the original plugin file, because the user cannot edit the approved copy.
+    // Plugins run from a saved copy that the user has approved. Report problems against the original file instead,
+    // because that is the one the user can fix.
     const problems = pluginFileProblems(beside(file), uid)
     return err(problems.length === 0 ? changedSinceApproval(file) : invalid(problems))
   })
 }
 
-/** Checks that other users cannot change the plugin. The file may be a link, so both its folder and the target are checked. */
+/**
+ * Checks that other users cannot change a plugin. The plugin file may be a symlink, so both its folder and the link
+ * target are checked.
+ */
 function pluginFileProblems(file: string, uid: number | undefined): Problem[] {
   if (!fs.existsSync(file))
     return [{file, message: 'does not exist', remedy: 'create the plugin file, or correct the plugin name'}]

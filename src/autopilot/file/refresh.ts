@@ -9,7 +9,7 @@ export interface Refreshed {
   /** Names of the services that were commented out, because their guests were deleted. */
   readonly gone: readonly string[]
   /**
-   * Names of services whose guests were deleted, but which stay in the config file because other settings refer to
+   * Names of services that stay in the config file although their guests were deleted, because other settings refer to
    * them.
    */
   readonly needed: readonly string[]

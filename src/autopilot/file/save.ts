@@ -12,9 +12,9 @@ import {decodeText} from '../../domain/text/decode.js'
 import {existingText, writeAutopilotFile} from './load.js'
 
 /**
- * Changes a config file or its `services.d` while no other command does. An approved project stays approved, because the user has
- * asked for the change. Fails with `locked` if another command keeps the lock, with `config-invalid` if the files cannot be
- * written, and with the failure of `change`.
+ * Changes a config file or its `services.d` folder under a lock. If the user had approved the files, the changed
+ * version is approved too, because the user asked for the change. Fails with `locked` if another command keeps the
+ * lock, and with `config-invalid` if the files cannot be written. Passes on any failure of `change`.
  */
 export function changeConfig<T>(
   file: string,
@@ -36,8 +36,9 @@ export function changeConfig<T>(
 }
 
 /**
- * Returns the text of a config file that is about to be changed. Fails with `not-found` if the file is missing, with `refused` if it
- * has unapproved changes, with `config-invalid` if this user cannot replace it, and with the failure of `decodeText`.
+ * Returns the text of a config file that is about to be changed. Fails with `not-found` if the file is missing, with
+ * `refused` if it has changes that the user has not approved, and with `config-invalid` if this user cannot replace it.
+ * Passes on any failure of `decodeText`.
  */
 export function checkEditable(file: string, environment: AppEnvironment): Result<string, Failure> {
   if (!isFile(file)) return fail('not-found', `${file} does not exist`, {hint: 'To create it: homelab autopilot init'})
@@ -76,7 +77,10 @@ export function replaceConfig(
   })
 }
 
-/** Returns a path in the secrets folder that is not in use, because another config file may need the existing secrets. */
+/**
+ * Returns an unused file path in the secrets folder. Existing secret files are never overwritten, because another
+ * config file may need them.
+ */
 export function unusedSecretFile(name: string, environment: AppEnvironment): string {
   const plain = path.join(secretsFolder(environment), name.replaceAll(/[^\w.-]/g, '-'))
   let file = plain

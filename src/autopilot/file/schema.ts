@@ -160,7 +160,7 @@ const compressionLevel = z.int().check(z.minimum(1), z.maximum(19))
 const BACKEND =
   'Storage format for file backups: `files` writes one tar archive per backup, and `restic` deduplicates and encrypts.'
 
-/** Keys that the main destination and the destinations for copies have in common. */
+/** Config keys that the primary backup destination and the copy destinations have in common. */
 const destinationKeys = {
   storage: optional(text, 'Proxmox storage for backups of VMs and containers.'),
   root: optional(path, 'Folder on this machine in which to store backups.'),

@@ -79,7 +79,8 @@ export function autopilotSettings(
   const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
   const guests = guestServices(known, listed, raw)
   const services = [
-    // Pin each listed service to its VMID, so that it still finds its guest when another guest gets the same name.
+    // Pin each service in the config file to its guest's VMID, so that it still finds the right guest when another one
+    // gets the same name.
     ...own.map((service) => ({...service, ...defined({vmid: guests.listed.get(service.name)?.vmid})})),
     ...guests.unlisted.map((guest) => serviceFor(guest)),
   ]
@@ -149,7 +150,9 @@ function missingFolderWarnings({repository, root}: BackupSettings, services: rea
   return [`${names.join(', ')} cannot be backed up without a destination folder: set backup.root, e.g. /mnt/backups`]
 }
 
-/** Returns a warning for each `restore_testing` health check that cannot run against the restored service. */
+/**
+ * Returns a warning for each health check in the `restore_testing` section that cannot run against a restored service.
+ */
 function untestableCheckWarnings(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
@@ -204,7 +207,7 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   })
 }
 
-/** Lists each strategy-specific `update` key with the update strategies that use it. */
+/** For each key of the `update` section that only some update strategies use, lists those strategies. */
 const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['command', ['script']],
   ['check', ['script', 'helper-script']],
@@ -345,8 +348,8 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),
-    // Strip trailing slashes from exclude patterns. With a slash, the folder would have to be opened, which often fails
-    // (lost+found).
+    // Strip trailing slashes from exclude patterns. With the slash, the backup would still try to open the excluded
+    // folder, which fails for folders such as lost+found.
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
       volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
@@ -389,7 +392,8 @@ function restoreTestsOf({
 }
 
 /**
- * Converts the `drills` section. `all` selects every service with backups; other services are included only if named.
+ * Converts the `drills` section of the config file to settings. In a drill, `all` means every service with backups.
+ * Other services are included only if they are named.
  */
 function drillsOf(
   drills: RawCommon['drills'] = [],

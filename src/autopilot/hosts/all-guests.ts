@@ -14,22 +14,23 @@ import {isNameUnknown, nextGuests, type KnownGuest, type SeenGuest} from '../set
 
 const READS = 8
 
-/** Maintains the list of guests that `guests: all` turns into services. */
+/** Maintains the list of guests for the setting `guests: all`, which backs up every guest without listing each one. */
 export class AllGuests {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Reads the guests of the cluster. If the cluster is unreachable, returns the last known guests, and fails with the
-   * cluster's failure if there are none.
-   * @param isQuick skips reading the identities of guests without backups, because each costs a request. Never set this
-   * before a backup: without its identity, a renamed guest looks like a new one.
+   * Returns the guests of the cluster. If the cluster is unreachable, returns the last known guests, or the connection
+   * failure if none are known.
+   * @param isQuick saves one request per guest that has no backups, by not reading its identity (UUID or MAC
+   * addresses). Never set this before a backup: without its identity, a renamed guest looks like a new one.
    */
   async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
     const before = state.guests(settings.file)
     const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before, isQuick)
     if (read.isErr() && before.length === 0) return err(read.error)
-    // The config file may have changed, so the names are checked even without the cluster.
+    // Even if the cluster is unreachable, check the known guests' names against the config file, which may have
+    // changed.
     const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
     const guests = next.filter((guest) => !guest.isGone || this.isStored(guest))
     if (!isDeepStrictEqual(guests, before)) state.setGuests(settings.file, guests)
@@ -77,7 +78,7 @@ export class AllGuests {
     return completed
   }
 
-  /** Reads the identity of each guest that is new, renamed or unnamed. */
+  /** Reads the identity (UUID or MAC addresses) of each guest that is new, renamed or unnamed. */
   private async identified(
     pve: Pve,
     guests: readonly Guest[],

@@ -16,7 +16,8 @@ export interface FoundService extends Found {
   readonly host?: string
   readonly consistency?: Consistency
   /**
-   * A top-level entry that the service needs, such as its ESXi host. The services of one host share the same object.
+   * An entry that the config file needs besides the service itself, such as the service's ESXi host. All services of
+   * one host share this object.
    */
   readonly declaration?: Declaration
   /**

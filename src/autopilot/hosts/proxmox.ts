@@ -16,11 +16,14 @@ interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'
   readonly vmid: number
   /** Set if the backups of the guest are stored on a disk of the node on which it runs. */
   readonly sameNode?: true
-  /** Set if the guest is stopped. That is probably intended, so the guest is not monitored. */
+  /** Set if the guest is stopped during setup. It is probably meant to be off, so it is not monitored. */
   readonly stopped?: true
   /** Package manager of a container. Set only by `withPackages`. */
   readonly packages?: PackageManager
-  /** Set if a container has the tag of the Proxmox community scripts. Other users can set tags, so this is only a suggestion. */
+  /**
+   * Set if a container is tagged as installed by the Proxmox community scripts. This is only a hint, because other
+   * users can set tags too.
+   */
   readonly hasHelperScript?: true
 }
 
@@ -103,7 +106,8 @@ export class AutopilotInventory extends Service {
       const added = draftOf(resources, backup.storage, listed).services.filter(({storage, vmid}) => {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
-        // With `guests: all`, a guest needs an entry only if it needs its own storage.
+        // With the setting `guests: all`, a guest needs its own config entry only if it is backed up to a different
+        // storage.
         return all === undefined || (storage !== undefined && !all.isLeftOut(guest))
       })
       const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))
@@ -123,8 +127,9 @@ export class AutopilotInventory extends Service {
 }
 
 /**
- * Returns a service for each guest, with the storage that its backups go to.
- * @param wanted storage for the backups, by default the best one; guests whose node lacks it get the best one of that node
+ * Proposes a service for each guest, and a storage for its backups.
+ * @param wanted the preferred storage, by default the best one. If a guest's node lacks it, that node's best storage is
+ * used.
  */
 export function draftOf(
   {guests, storages}: Pick<ClusterResources, 'guests' | 'storages'>,

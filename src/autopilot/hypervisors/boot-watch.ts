@@ -14,7 +14,7 @@ const LOGIN = /\blogin: *$/im
 const BOOT_FAILURE =
   /no bootable (?:device|option)|UEFI interactive shell|grub rescue>|kernel panic|emergency mode|you are in rescue mode|\(initramfs\)/i
 
-/** A started VM in which no program can be run. */
+/** A started VM that has no guest agent, so it can only be observed from outside. */
 export interface WatchedVm {
   /** True only if the VM is known to have stopped. */
   hasStopped(): PromiseLike<boolean>
@@ -23,8 +23,9 @@ export interface WatchedVm {
 }
 
 /**
- * Waits until the serial console of a VM shows a login prompt, and describes that. Returns undefined if the VM still runs after
- * `WATCH_MINUTES` without one. Fails with `check-failed` if it stops or its console reports a failed boot, or with `interrupted`.
+ * Waits for a login prompt on a VM's serial console, and returns a description of the successful boot. Returns
+ * undefined if no prompt appears within `WATCH_MINUTES` but the VM still runs. Fails with `check-failed` if the VM
+ * stops or reports a boot error, or with `interrupted`.
  */
 export function watchBoot(
   vm: WatchedVm,

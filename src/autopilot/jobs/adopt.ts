@@ -6,8 +6,8 @@ import {targetsOf, withExport, type Target} from '../settings/target.js'
 import {refreshTargets} from './scrub.js'
 
 /**
- * Accepts the disk or repository that a destination has now, and scans it. Returns how many replicas it already has.
- * Fails with `not-supported` if the destination has no marker, as a Proxmox storage does.
+ * Accepts the disk or repository now found at a destination as the replacement for the previous one. Returns how many
+ * backups it already has. Fails with `not-supported` for a Proxmox storage, which needs no such confirmation.
  * @param name a destination in `backup.copies`; undefined for the primary one
  */
 export function adoptDestination(autopilot: Autopilot, name: string | undefined): Async<{readonly replicas: number}> {

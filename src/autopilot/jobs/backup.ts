@@ -26,7 +26,10 @@ import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
-  /** Acknowledges the open findings of these services, and empty paths in a first backup. All checks still run. */
+  /**
+   * Set by `--accept-changes`. Acknowledges the problems already reported for these services, and accepts empty folders
+   * in a first backup. All checks still run.
+   */
   readonly accept: boolean
   /** Called after a run that has made the first backup of a service. */
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
@@ -42,9 +45,9 @@ export interface ServiceResult {
   /** Old backups that were deleted after this one was made. */
   readonly deleted: readonly string[]
   readonly warnings?: readonly string[]
-  /** The components of the service that are not in the backup. */
+  /** The disks, volumes, paths or databases of the service that are not in the backup. */
   readonly leftOut?: readonly Component[]
-  /** The open findings of the service, except for those about copies. */
+  /** The unacknowledged problems and notices of the service, except for those about copies. */
   readonly findings?: readonly FindingStatus[]
   /** Destinations to which the backup was copied. */
   readonly copies?: readonly string[]
@@ -60,7 +63,8 @@ export interface BackupPreview {
 }
 
 /**
- * Runs that back up services. Every backup that can be read and stored is kept, and suspicious changes become findings.
+ * Performs backup runs. A backup is kept even if its contents look suspicious, for example if many files are gone. The
+ * change is then reported to the user.
  */
 export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   protected readonly kind = 'backup'
@@ -144,7 +148,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // A killed run may already have stored its backup. That backup is complete if its receipt has components.
+      // A run that was killed may already have stored its backup. Reuse that backup if its metadata lists its
+      // components, which shows that it was completed.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
@@ -172,8 +177,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
 }
 
 /**
- * Updates the result of a backup after maintenance, which reads older backups and so may have opened or resolved
- * findings.
+ * Adds the outcome of verification and pruning to the result of a backup. The reported problems are refreshed too,
+ * because verifying older backups may have changed them.
  */
 function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
   const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
@@ -193,7 +198,7 @@ interface NewBackup {
   readonly cleanupFailure?: Failure | undefined
 }
 
-/** Captures a service, stores it, compares it with the previous backup, and records the receipt together with the findings. */
+/** Backs up a service, compares the backup with the previous one, and records it together with any problems found. */
 function makeBackup(
   autopilot: Autopilot,
   target: Target,
@@ -241,8 +246,9 @@ function makeBackup(
 }
 
 /**
- * Refreshes the catalog, so that the new backup is compared with the right one. A failed scan does not prevent the
- * backup. If the primary destination has no backups, for example on a new disk, the copies are used for the comparison.
+ * Lists the existing backups first, so that the new backup is compared with the right previous one. If listing fails,
+ * the backup still runs. If the primary destination is empty, for example on a new disk, the copy destinations are
+ * listed too.
  */
 async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch})
@@ -266,8 +272,8 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
 }
 
 /**
- * Returns the failure for a backup that an unfinished restore blocks. Half-restored data must not become the newest
- * backup.
+ * Builds the error that refuses a backup while a restore is unfinished, so that half-restored data does not become the
+ * newest backup.
  */
 function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Failure {
   const whose = service === name ? 'its restore' : `the restore of ${service}, which has the same files,`

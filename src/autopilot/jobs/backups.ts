@@ -17,7 +17,7 @@ import {scanTarget, type ScanOptions} from './scan.js'
 
 const YEAR_MS = 365 * DAY_MS
 
-/** Returns the backups of a target that the catalog knows, newest first, without contacting the destination. */
+/** Returns the recorded backups of a service at one destination, newest first, without contacting the destination. */
 export function knownBackups({catalog}: Autopilot, target: Target): Backup[] {
   const {name} = target.service
   const replicas = catalog.replicas(target)
@@ -32,19 +32,25 @@ export function knownBackups({catalog}: Autopilot, target: Target): Backup[] {
   })
 }
 
-/** Returns the newest replica of a target with no known fault, from the catalog. */
+/** Returns the newest recorded backup of a service at one destination that has no known fault. */
 export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Target): Receipt | undefined {
   return catalog.replicas(target).find((replica) => isUsable(assess(replica)))?.receipt
 }
 
-/** True if the newest usable replica of a target is verified and was just seen, or its disk is disconnected as planned. */
+/**
+ * True if the newest usable backup at a destination is verified and was seen there recently. A disk that is
+ * disconnected as planned also qualifies.
+ */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
   const newest = catalog.replicas(target).find((replica) => isUsable(assess(replica)))
   return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).state === 'ok'
 }
 
-/** Scans a target and returns its backups, including foreign ones, newest first. Fails like `scanTarget`. */
+/**
+ * Lists the backups of a service at one destination, newest first, including those made by other installations. Fails
+ * like `scanTarget`.
+ */
 export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
   return scanTarget(autopilot, target, options).map(({foreign}) =>
     [...knownBackups(autopilot, target), ...foreign.map((backup) => withDestinationName(target, backup))].sort(
@@ -54,9 +60,10 @@ export function listBackups(autopilot: Autopilot, target: Target, options: ScanO
 }
 
 /**
- * Returns the requested backup, or the newest usable one, from the closest destination that has it. A destination is contacted only
- * if it may have something better. Fails with `not-found`, or with the failure of the first destination.
- * @param choice `from` is the name of the only destination to use
+ * Returns the requested backup, or the newest usable one, from the closest destination that has it. A further
+ * destination is contacted only if it may have a newer or more trustworthy backup. Fails with `not-found`, or with the
+ * failure of the first destination.
+ * @param choice its `from` limits the search to the destination with that name
  */
 export function chooseBackup(
   autopilot: Autopilot,
@@ -80,7 +87,8 @@ export function chooseBackup(
       else failures.set(target, listed.error)
     }
 
-    // The backups of a former guest, or on a former storage, are the last resort.
+    // As a last resort, look for backups of an earlier guest with this service name, and for backups on a previously
+    // used storage.
     if (best() === undefined && from === undefined && choice.id === undefined)
       found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
     const chosen = best()
@@ -94,7 +102,10 @@ export function chooseBackup(
   })
 }
 
-/** Finds the usable replicas of a backup at the other destinations, the closest first. Each is contacted only when it is needed. */
+/**
+ * Yields the usable copies of a backup at the other destinations, closest first. Each destination is contacted only
+ * when the next copy is requested.
+ */
 export async function* copiesOf(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -108,7 +119,7 @@ export async function* copiesOf(
 }
 
 /**
- * Opens a backup for a restore or a copy. Damage that a read of the payload finds is recorded. Fails like
+ * Opens a backup for a restore or a copy. Any damage found while reading it is recorded. Fails like
  * `Drivers.destination` and `Destination.get`.
  */
 export function openBackup(
@@ -143,7 +154,7 @@ function recordDamage(autopilot: Autopilot, target: Target, {id}: Receipt, damag
   reviewTarget(autopilot, target)
 }
 
-/** Returns the backups from before each open data-loss finding of a service, from the catalog. */
+/** For each unacknowledged alert about lost data in a service, returns the recorded backup from before that loss. */
 export function heldBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -156,7 +167,10 @@ export function heldBackups(
   })
 }
 
-/** Returns a hint if a target had other addresses within the last year, whose backups may still exist. */
+/**
+ * If a destination's folder or URL was changed within the last year, returns a hint that older backups may still exist
+ * at the previous address.
+ */
 export function formerAddressHint({catalog, timing}: Autopilot, target: Target): string | undefined {
   const addresses = catalog.formerAddresses(target, timing.now() - YEAR_MS)
   if (addresses.length === 0) return undefined
@@ -178,8 +192,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // The catalog knows nothing about this destination, for example on a new machine. Scan it only if the newest backup
-  // may be missing from the primary one.
+  // No backups are recorded for this copy destination, for example on a new machine. Contact it only if the primary
+  // destination may lack the newest backup.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

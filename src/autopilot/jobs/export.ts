@@ -20,24 +20,31 @@ import {scanTarget} from './scan.js'
 import {scrubTarget} from './scrub.js'
 import {recordStored, storeReplica} from './store.js'
 
-/** A little less than a day, so that a nightly job that starts a minute early does not skip its export. */
+/**
+ * The interval between exports of the cluster's configuration. It is a little less than a day, so that a nightly job
+ * that starts a minute early still makes one.
+ */
 const DAILY_MS = 22 * 3_600_000
 
 /**
- * How far a bundle may lag behind the backups. A backup before an update does not refresh the bundle, but the next
- * nightly run does.
+ * How much older than the newest backup a recovery bundle may be. Some delay is normal, because backups made before an
+ * update do not refresh the bundle until the next nightly run.
  */
 const GRACE_MS = 26 * 3_600_000
-/** Name of the receipt component whose `identity` holds the digest of the recovery bundle. */
+/**
+ * The name of the entry in a recovery bundle's metadata whose `identity` field holds the digest of the bundle's
+ * contents.
+ */
 const CONTENTS = 'recovery bundle'
 /**
- * Name of the receipt component whose `identity` lists the copy targets in the bundle's config, separated by spaces.
+ * The name of the entry in a recovery bundle's metadata whose `identity` field lists the copies configured at that
+ * time, separated by spaces.
  */
 const COPIES = 'copies'
 
 interface BundleOptions {
   readonly run: string
-  /** Store a bundle even if nothing has changed. */
+  /** Store a new recovery bundle even if nothing has changed. */
   readonly isForced?: boolean
 }
 
@@ -47,8 +54,9 @@ interface StoredBundle {
 }
 
 /**
- * Refreshes the recovery bundle at the primary destination, and at the destinations without their own schedule. This is no recorded
- * run, because repeating it is cheaper than resuming it. Fails with the failure of the primary destination, after trying the others.
+ * Updates the recovery bundle at the primary destination and at all destinations without their own schedule. This is
+ * not recorded as a resumable run, because it is cheap to repeat. If the primary destination fails, the others are
+ * still tried before that failure is returned.
  * @param isForced stores a new bundle at every destination, even if nothing has changed
  */
 export function storeExport(autopilot: Autopilot, service: ServiceSettings, isForced = false): Async<ServiceResult> {
@@ -88,9 +96,10 @@ export function storeExport(autopilot: Autopilot, service: ServiceSettings, isFo
 }
 
 /**
- * Stores the first recovery bundle before the first backups, which can take days. `recover` then finds the finished ones even if the
- * run never ends. With a cluster, the bundle describes the backups of the guests, and has to wait for them. Failures are left to
- * the `storeExport` after the backups.
+ * Stores the first recovery bundle before the first backups start. They can take days, and with a bundle, `recover` can
+ * find the finished ones even if the run never completes.
+ * This is skipped with a Proxmox cluster, where the bundle has to describe the guests' backups. Errors are ignored,
+ * because `storeExport` tries again after the backups.
  */
 export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const {catalog, settings, timing} = autopilot
@@ -102,7 +111,10 @@ export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   await refreshBundle(autopilot, primaryTarget(settings, clusterExport), {run})
 }
 
-/** Like `ensureBundle`, and applies the retention policy. Fails with `locked` while another process stores a bundle there. */
+/**
+ * Stores a recovery bundle at one destination if needed, and prunes old ones. Fails with `locked` while another process
+ * stores a bundle there, and like `ensureBundle`.
+ */
 export function refreshBundle(
   autopilot: Autopilot,
   target: Target,
@@ -120,10 +132,11 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle unless the destination has an intact one with the same contents. The export of a cluster is
- * also stored once a day. It is not inspected like a backup, because a deleted resource is no loss of data. Fails with
- * `not-supported` if the installation stores no bundles, with `refused` if `checkNoLostGuests` objects, or with the
- * failure of the source or the destination.
+ * Stores a recovery bundle unless the destination has an intact one with the same contents. With a Proxmox cluster, a
+ * new one is also stored once a day. Unlike backups, bundles are not checked for data loss, because deleting a cluster
+ * resource is normal.
+ * Fails with `not-supported` if the installation stores no bundles, with `refused` if `checkNoLostGuests` fails, or
+ * with the failure of the source or the destination.
  */
 export function ensureBundle(
   autopilot: Autopilot,
@@ -176,7 +189,8 @@ export function ensureBundle(
 }
 
 /**
- * Returns the names of the copy targets that a bundle's config lists. Undefined for bundles made by earlier versions.
+ * Returns the copies (such as `db@usb`) that were configured when a recovery bundle was made. Undefined for bundles
+ * made by earlier versions.
  */
 export function bundledTargets({components}: Receipt): string[] | undefined {
   return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
@@ -185,19 +199,24 @@ export function bundledTargets({components}: Receipt): string[] | undefined {
 const FAILED = 'failed'
 const KEPT = 'kept'
 
-/** The state key of the time at which the bundle was last found to be current. */
+/** Returns the database key that stores when a destination's recovery bundle was last confirmed to be up to date. */
 function checkKey({name}: Target): string {
   return `bundle checked ${name}`
 }
 
-/** True if there is a cluster, and the target has no intact export of it from the last day. */
+/**
+ * True if a Proxmox cluster is configured, and the destination has no intact export of its configuration from the last
+ * day.
+ */
 function isExportDue(autopilot: Autopilot, target: Target): boolean {
   if (!autopilot.settings.monitoring.cluster) return false
   const newest = newestIntact(autopilot, target)
   return newest === undefined || Math.abs(autopilot.timing.now() - newest.time) >= DAILY_MS
 }
 
-/** Returns a sentence for each destination with backups whose recovery bundle is missing or outdated, from the catalog. */
+/**
+ * Returns a warning for each destination that has backups but no up-to-date recovery bundle. Uses only recorded data.
+ */
 export function bundleNotes(autopilot: Autopilot): string[] {
   const {catalog, settings, state} = autopilot
   const kept = keptBundleNotes(autopilot)
@@ -220,7 +239,10 @@ export function bundleNotes(autopilot: Autopilot): string[] {
   return [...kept, ...outdated]
 }
 
-/** Returns a sentence for each destination whose recovery bundle was kept because of lost guests, from the catalog. */
+/**
+ * Returns a warning for each destination whose recovery bundle is no longer updated because it describes guests that
+ * are missing from the cluster.
+ */
 export function keptBundleNotes({settings, state}: Autopilot): string[] {
   return bundleTargets(settings)
     .filter((target) => state.rootId(checkKey(target)) === KEPT)
@@ -239,8 +261,8 @@ function exportGaps(receipt: Receipt | undefined): Component[] {
 }
 
 /**
- * Returns a note for each outdated or incomplete export of the cluster, from the catalog. These notes never affect the
- * state of a service.
+ * Returns warnings if the stored export of the cluster's configuration is outdated or incomplete. They never affect the
+ * status of a service.
  */
 export function exportNotes(autopilot: Autopilot): string[] {
   const {catalog, settings, timing} = autopilot
@@ -263,14 +285,14 @@ export function exportNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Opens a notice once failures have made the cluster export overdue. Short outages are already reported by monitoring
- * and backups.
+ * Reports failures to export the cluster's configuration, but only once the last export is too old. Short outages are
+ * already reported by monitoring and backups.
  */
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // Open no finding for lost guests. They are reported separately, and the advice to export again would replace the
-  // bundle that has them.
+  // Do not report an export that was refused because guests are missing. That has its own warning, and the usual advice
+  // to export again would replace the recovery bundle that still has those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

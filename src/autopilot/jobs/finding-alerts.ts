@@ -6,7 +6,7 @@ import {outageBehind} from '../runs/outages.js'
 import type {ProblemEvent, Severity} from '../settings/notification.js'
 import {PRIMARY} from '../settings/target.js'
 
-/** The alert title for each kind of finding. A title must make sense on its own, on a lock screen. */
+/** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
   'backup-too-old': (noun) => `no recent ${noun}`,
@@ -34,7 +34,10 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
 /** Notices that may mean lost data. Their alerts are critical, although the backup itself succeeded. */
 const DATA_LOSS: ReadonlySet<FindingKind> = new Set(['files-corrupted', 'files-lost', 'rows-lost'])
 
-/** Returns the alert for a finding. Its next step is the finding's own command, or else the command that acknowledges the finding. */
+/**
+ * Builds the alert for a backup problem. It suggests the command that fixes the problem, or else the command to
+ * acknowledge it.
+ */
 export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
   const {destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
@@ -70,12 +73,15 @@ function severityOf({destination, kind, severity}: Finding): Severity {
   return severity === 'problem' || DATA_LOSS.has(kind) ? 'critical' : 'warning'
 }
 
-/** Returns the name that alerts use for a finding: `db`, or `db@usb` for a finding about a copy. */
+/** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
 export function nameOf({destination, service}: Finding): string {
   return [service, destination].filter(Boolean).join('@') || PRIMARY
 }
 
-/** Returns the key of a finding in the outbox. Service names contain no `#`, so the key never collides with a failed backup run. */
+/**
+ * Returns the key that identifies a finding's alert in the notification queue. It starts with `#`, so it cannot collide
+ * with the alerts for failed backups, which use the service name.
+ */
 export function subjectOf({id}: Finding) {
   return {topic: 'backup', id: `#${id}`} as const
 }

@@ -21,10 +21,13 @@ import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../settings
 import {Outbox} from '../channels/outbox.js'
 import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
 
-/** The kinds of findings that are derived from the replicas of a target. */
+/** The kinds of problems that are detected from the stored backups at a destination. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
-/** Records the result of a check: alerts once for each new finding, and once when a problem is resolved. */
+/**
+ * Records the problems that a check has found or resolved. Sends one alert for each new problem or notice, and one when
+ * a problem is resolved.
+ */
 export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
   const {catalog, state} = autopilot
   state.transaction(() => {
@@ -59,8 +62,9 @@ export function scopeOf({destination, service}: Target, kinds: readonly FindingK
 }
 
 /**
- * Derives the findings of a target from its replicas. Call it after recording an observation. While a run is storing a
- * new replica, the age check is left to `reviewAll`, because the run may fix the age or report the cause.
+ * Updates the reported problems of a service at one destination: damaged, deleted or outdated backups. Call it after
+ * recording a check result. While a backup or copy is running, its age is not reported, because the run may fix that or
+ * report the cause.
  */
 export function reviewTarget(autopilot: Autopilot, target: Target): void {
   review(autopilot, target, () => !autopilot.state.isRunning(target.name))
@@ -69,8 +73,8 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    // Open no findings for the replicas of cluster exports. They share their destinations with the services, whose
-    // findings already report a failing disk.
+    // Do not report problems with the stored exports of the cluster's configuration. The services use the same
+    // destinations, so a failing disk is already reported for them.
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
@@ -87,7 +91,10 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
     .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
 }
 
-/** Updates the findings that depend on time or on several targets: backup ages, expiring holds and shared disks. */
+/**
+ * Runs the checks that depend on time or on several destinations: outdated backups, expiry of backups kept after data
+ * loss, and destinations that share a disk.
+ */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
   state.transaction(() => {
@@ -99,8 +106,8 @@ export function reviewAll(autopilot: Autopilot): void {
 }
 
 /**
- * Returns the finding with an ID.
- * Fails with `not-found` for an unknown ID, and with `refused` for a finding that only fixing its cause can resolve.
+ * Looks up a reported problem by its ID in order to acknowledge it. Fails with `not-found` for an unknown ID, and with
+ * `refused` if the problem must be fixed and cannot be acknowledged.
  */
 export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<Finding, Failure> {
   const finding = catalog.findings().find((candidate) => candidate.id === id)
@@ -121,14 +128,18 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
       })
 }
 
-/** Closes a finding and releases its holds. Retention applies to the released backups after the next backup. */
+/**
+ * Marks a reported problem as acknowledged. Any backups that were kept because of it can be pruned after the next
+ * backup.
+ */
 export function acknowledge(autopilot: Autopilot, finding: Finding): void {
   const {catalog, settings, state, timing} = autopilot
   state.transaction(() => {
     catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
     autopilot.part(Outbox).dismiss(subjectOf(finding))
 
-    // The acknowledgement covers these replicas only. Further damage opens a new finding.
+    // The acknowledgement covers only the backups that are damaged or missing now. Any further damage is reported
+    // again.
     const service = settings.services.find(({name}) => name === finding.service)
     const targets = service === undefined ? [] : targetsOf(settings, service)
     const target = targets.find((candidate) => scopeOf(candidate, []).destination === finding.destination)
@@ -144,7 +155,7 @@ export function acknowledge(autopilot: Autopilot, finding: Finding): void {
   })
 }
 
-/** Acknowledges the open findings of a target, for `--accept-changes`. */
+/** Acknowledges the reported problems of a service at one destination, for `--accept-changes`. */
 export function acknowledgeReported(autopilot: Autopilot, target: Target): void {
   const {destination, service} = scopeOf(target, [])
   for (const finding of autopilot.catalog.openFindings(service))
@@ -162,7 +173,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${noun}` : `${damaged.length} damaged ${plural(noun)}`
-    // Storing the data again cannot repair an older replica, so only an acknowledgement closes this finding.
+    // If only older backups are damaged, a new backup cannot fix that. The user has to acknowledge the problem instead.
     const isSuperseded = replicas[0]?.condition === 'intact'
     drafts.push({
       kind: 'replica-damaged',
@@ -194,19 +205,21 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // A new, empty disk gets a grace period for its first replica. An open finding from the previous disk still stays
-  // open.
+  // A new, empty disk gets a grace period for its first backup. But if backups were already reported as overdue on the
+  // previous disk, that alert stays open.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
-    // Do not report an old copy if there is no newer backup to copy. The old backup is reported instead.
+    // Do not report an outdated copy if there is no newer backup to copy. In that case, the backup itself is reported
+    // as too old.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
     if (original === undefined || original.run === newest?.run) return []
   }
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
-  // For a stale replica, report why the scan failed. "Not checked recently" would not explain why the backup is old.
+  // If the backup is too old and its destination could not be listed, give that error as the cause. "Not checked
+  // recently" would not explain the age.
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
@@ -226,8 +239,9 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the targets that have the same recorded device number as another destination and no finding about it yet.
- * Rotated disks reuse a device number, so only a new scan shows whether the disk is really shared.
+ * Returns the destinations that seem to share a disk, judging by their recorded device numbers, and have not been
+ * reported yet. They must be listed again to confirm that, because disks that are connected in turn can get the same
+ * device number.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
@@ -282,7 +296,7 @@ function expireHolds(autopilot: Autopilot): void {
   const now = timing.now()
   for (const finding of catalog.openFindings()) {
     const expiry = holdExpiry(finding, now)
-    // Nothing deletes the backups of a service that is no longer backed up.
+    // Skip services that are no longer backed up. Their backups are never pruned, so no expiry reminder is needed.
     const isPruned = settings.services.some(({backup, name}) => backup && name === finding.service)
     if (expiry === undefined || !isPruned) continue
     if (expiry <= now) acknowledge(autopilot, finding)
@@ -296,7 +310,7 @@ function expireHolds(autopilot: Autopilot): void {
   }
 }
 
-/** Returns the command that stores a new replica at a target. */
+/** Returns the command that makes a new backup or copy of a service at a destination. */
 export function storeCommand({destination, service}: Target): string {
   return destination.isPrimary
     ? `homelab autopilot backup run ${service.name}`

@@ -33,11 +33,13 @@ export interface DestinationForecast {
    * The peak space, including one new backup that is stored before an old one is deleted. Absent if no size is known.
    */
   readonly neededBytes?: number
-  /** The space that a deduplicating destination would need instead. Set only for archive folders. */
+  /** The space that the same backups would need in a restic repository. Set only for archive folders. */
   readonly deduplicatedBytes?: number
-  /** Services that are not counted, because their size is unknown until their first backup. */
+  /** Services that are left out of the space forecast, because their size is unknown until their first backup. */
   readonly unknown?: readonly string[]
-  /** The available space, including the space of the existing backups. Set only for a connected disk. */
+  /**
+   * The space available for backups: free space plus the space of the existing backups. Set only for a connected disk.
+   */
   readonly space?: {readonly folder: string; readonly availableBytes: number; readonly missingBytes?: number}
   /**
    * The bytes that verification downloads in 30 days, now and with the maximum number of backups. Set only for a remote
@@ -59,7 +61,7 @@ export function keepOptions(
   return {intervalMs, now, retention, timeZone}
 }
 
-/** Returns the times of the replicas that the catalog knows at a target, oldest first. */
+/** Returns the times of a service's recorded backups at one destination, oldest first. */
 export function timesAt(autopilot: Autopilot, target: Target): number[] {
   return receiptsAt(autopilot, target).map(({time}) => time)
 }
@@ -70,8 +72,8 @@ function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
 }
 
 /**
- * Estimates the storage need of a service from the catalog. Returns undefined if the service has no backup and
- * `present` is not given.
+ * Estimates how much storage a service's backups need, from its recorded backups. Returns undefined if it has none and
+ * its current size (`present`) is not given.
  */
 export function recordedNeed(
   autopilot: Autopilot,
@@ -81,7 +83,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Archives do not record how much data changed. Their copies in a repository do, except for the first copy.
+  // Archive backups do not record how much data changed, so take that from their copies in a restic repository. Skip
+  // the first copy, in which all data was new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -92,8 +95,9 @@ export function recordedNeed(
 }
 
 /**
- * Forecasts the space and the downloads of each folder and repository. This reads only the catalog and the free space of disks.
- * @param measured needs by service, which take precedence over the catalog
+ * Forecasts the storage space and the verification downloads for each backup folder and repository. Uses only recorded
+ * data and the free space of disks.
+ * @param measured freshly measured storage needs by service, which take precedence over recorded data
  */
 export async function forecastDestinations(
   autopilot: Autopilot,
@@ -213,7 +217,7 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
   }
 }
 
-/** Returns a line with the monthly download of each remote repository. */
+/** Returns a line for each remote repository that says how much data verification downloads from it per month. */
 export function downloadLines(forecasts: readonly DestinationForecast[]): string[] {
   return forecasts.flatMap(({destination, download, unknown}) => {
     if (download === undefined) return []
@@ -227,8 +231,9 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
 }
 
 /**
- * Records whether the backups will fit. Only the first backup of a service opens a finding, so that a forecast near the limit does
- * not alert again and again. Later runs resolve it. The monitor reports a disk that is actually filling up.
+ * Reports destinations that will be too small for all retained backups. A new warning is raised only after the first
+ * backup of a service, so that a forecast near the limit does not alert repeatedly. Later runs can clear the warning. A
+ * disk that is actually filling up is reported by monitoring.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')

@@ -8,30 +8,36 @@ import {assess, isUsable} from '../catalog/verdict.js'
 import {copyTargets, type Target} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
-/** A little less than a day, so that a nightly run that starts a minute early does not skip its probe. */
+/**
+ * The interval between immutability tests. It is a little less than a day, so that a nightly run that starts a minute
+ * early still runs the test.
+ */
 const DAILY_MS = 22 * 3_600_000
-/** How long a successful probe counts as proof of immutability. The proof survives two failed daily probes. */
+/**
+ * How long a destination counts as immutable after it has refused a test deletion. This allows for two daily tests that
+ * cannot be completed.
+ */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder')
 const NEXT_STEP =
   'Make the server refuse deletion, or replace immutable: true with prune: false. To test it again: homelab autopilot status'
 
-/** The results of the deletion probes of one destination. Times are in ms since 1970. */
+/** The results of testing whether a destination refuses deletions. Times are in ms since 1970. */
 interface Probes {
   readonly triedAt: number
   /** When the destination last refused a test deletion. Absent if it has allowed one since. */
   readonly provenAt?: number | undefined
   /**
-   * Why immutability is in doubt, phrased to follow the destination's name. Absent if the last test deletion was
-   * refused.
+   * Why the destination may not be immutable, as the rest of a sentence that starts with its name. Absent if it refused
+   * the last test deletion.
    */
   readonly doubt?: string | undefined
 }
 
 /**
- * Probes the immutable destinations of targets that were just scanned, at most daily, and updates their findings. Never
- * fails.
- * @param isInteractive also repeat the probes that leave no log entry, and those that were inconclusive
+ * Tests whether the destinations configured as immutable really refuse deletions, and reports those that do not. Each
+ * is normally tested once a day. Never fails.
+ * @param isInteractive repeats a test sooner, if it was inconclusive or leaves no entry in the server's log
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -51,7 +57,10 @@ export async function probeTargets(
   review(autopilot)
 }
 
-/** Returns why a target is not proven to be immutable, as a sentence; undefined if it is. Uses only recorded probes. */
+/**
+ * Returns a sentence that says why a destination is not proven to be immutable, or undefined if it is. Uses only
+ * recorded test results.
+ */
 export function whyNotImmutable(autopilot: Autopilot, target: Target): string | undefined {
   const {name} = target.destination
   const probes = probesOf(autopilot, target)
@@ -67,7 +76,8 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // The daemon retries a failed probe at its next scan only if an earlier proof would otherwise expire.
+  // The daemon retries an inconclusive immutability test on the same day only if the destination passed an earlier
+  // test, so that this result does not expire.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -92,8 +102,8 @@ function review(autopilot: Autopilot): void {
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
-    // A proof that has merely expired means that the destination is offline. That is reported through the age of its
-    // copies.
+    // Do not alert just because the last passed immutability test is too old. That means the destination is offline,
+    // which is reported once its copies are overdue.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
       .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])
@@ -111,8 +121,8 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
 }
 
 /**
- * Returns the state key of a probe, which includes the address: one destination may keep guests on a storage and files
- * in a repository.
+ * Returns the database key for a destination's immutability test results. It includes the address, because one
+ * destination may keep guests on a Proxmox storage and files in a restic repository.
  */
 function keyOf({catalog, settings}: Autopilot, target: Target): string {
   return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`

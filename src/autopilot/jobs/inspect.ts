@@ -15,7 +15,7 @@ import {targetsOf} from '../settings/target.js'
 import {knownBackups, readFileList} from './backups.js'
 import {REPLICA_FINDINGS} from './findings.js'
 
-/** The kinds of findings that come from comparing a new backup with earlier ones. */
+/** The kinds of problems that are found by comparing a new backup with earlier ones. */
 export const CONTENT_FINDINGS = FINDING_KINDS.filter(
   (kind) =>
     ![
@@ -30,12 +30,18 @@ export const CONTENT_FINDINGS = FINDING_KINDS.filter(
     ].includes(kind),
 )
 
-/** How many replicas are tried for the previous file list. Each attempt may read a whole archive. */
+/**
+ * How many backups or copies to try when loading the previous backup's file list. Each attempt may read a whole
+ * archive.
+ */
 const MAX_ATTEMPTS = 4
 
 type TableReader = (backup: Backup) => Async<FileTable>
 
-/** Returns the complete backups of a service at all destinations, newest first. The primary replica comes before its copies. */
+/**
+ * Returns the complete backups of a service at all destinations, newest first. Each backup at the primary destination
+ * comes before its copies.
+ */
 export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): Backup[] {
   const backups = targetsOf(autopilot.settings, service)
     .flatMap((target) => knownBackups(autopilot, target))
@@ -43,7 +49,8 @@ export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): 
   const runs = new Set(backups.map(({run}) => run))
   const byRun = [...runs].map((run) => backups.filter((backup) => backup.run === run))
   const now = autopilot.timing.now()
-  // After a clock was set back, the latest backup is the one with the latest time that is not in the future.
+  // Sort backups with a date in the future last. They were made before the clock was set back, so they are not the
+  // latest.
   const order = ([backup]: readonly Backup[]): number => (isInFuture(backup!.time, now) ? 0 : backup!.time)
   return byRun.sort((a, b) => order(b) - order(a)).flat()
 }
@@ -68,8 +75,8 @@ export function inspectBackup(
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
     const modified = diff?.unwrapOr(undefined)
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
-    // If the contents cannot be compared, sizes and modification times still are. Warn, because that misses encryption
-    // that preserves both.
+    // If file contents cannot be compared with the previous backup, only sizes and modification times are. Warn,
+    // because that misses ransomware that preserves both.
     if (diff?.isErr() === true)
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
     const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
@@ -89,8 +96,9 @@ export function inspectBackup(
 }
 
 /**
- * Returns the fallback result if the comparison throws, so that a corrupt record cannot prevent the backup. No hold is
- * released, and the next backup compares again.
+ * The fallback for when comparing a backup with earlier ones throws, so that a corrupt record cannot prevent the
+ * backup. Existing findings stay open, and the previous backup is kept so that the comparison can be repeated next
+ * time.
  */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
@@ -98,7 +106,7 @@ function withoutComparison({current, findings, history, previous}: InspectionInp
   return {components: current.components, findings, history: {baselines: [...recorded, ...unchecked]}}
 }
 
-/** Reads a file list into a table, without keeping its entries in memory. */
+/** Reads a backup's file list into a compact `FileTable`, without keeping an object per file in memory. */
 function readTable(read: (query: FileQuery) => Async<readonly FileEntry[]>, store: FileStore): Async<FileTable> {
   let table = new FileTable(store)
   const query: FileQuery = {
@@ -111,7 +119,10 @@ function readTable(read: (query: FileQuery) => Async<readonly FileEntry[]>, stor
   })
 }
 
-/** Returns a function that reads the file list of an earlier backup, once for all of its replicas. */
+/**
+ * Returns a function that reads the file list of an earlier backup. The result is cached, and shared by all copies of
+ * that backup.
+ */
 function tableReader(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -127,15 +138,18 @@ function tableReader(
   }
 }
 
-/** Returns the file lists of held backups by run, each from the first replica that can be read. */
+/**
+ * Returns the file lists of the backups that are kept because of possible data loss, by run ID. Each is read from the
+ * first copy that works.
+ */
 async function heldFileLists(
   earlier: readonly Backup[],
   holds: readonly Hold[],
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Try damaged backups too, because their file list is often intact. Without a list, a finding could never be
-  // resolved.
+  // Try damaged backups too, because their file list is often intact. Without that list, an alert about lost files
+  // could never be cleared when the files come back.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
@@ -147,8 +161,8 @@ async function heldFileLists(
 }
 
 /**
- * Returns the backup to compare with. If the previous one is damaged, its copies and then older backups are used, so
- * that damage cannot hide a loss.
+ * Returns the backup that a new one is compared with. If the previous backup is damaged, its copies and then older
+ * backups are tried, so that lost files are still detected.
  */
 async function previousBackup(
   earlier: readonly Backup[],
@@ -161,8 +175,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // Prefer a backup that was inspected. A hypervisor finishes its backup even if the run is killed, and that
-  // uninspected backup may already lack the data.
+  // Prefer a backup that was itself checked for data loss. If a run is killed, the hypervisor still finishes the
+  // backup, unchecked. Comparing with that one could hide a loss.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

@@ -5,7 +5,10 @@ import type {BundleContent} from '../catalog/source.js'
 import type {Component} from '../settings/component.js'
 import {CLUSTER_EXPORT} from '../settings/target.js'
 
-/** Name of the receipt component whose `identity` lists the VMIDs in the recovery bundle, separated by spaces. */
+/**
+ * The name of the entry in a recovery bundle's metadata whose `identity` field lists the VMIDs of its guests, separated
+ * by spaces.
+ */
 const GUESTS = 'guests'
 const REASON = 'lost-guests'
 
@@ -16,9 +19,11 @@ export function guestComponents({vmids}: BundleContent): Component[] {
 }
 
 /**
- * Fails with `refused` if a new bundle would describe a cluster that has not been recovered yet. A recovery reads the newest
- * bundle, and would report success without the missing guests. Deleting a few guests is normal.
- * @param isOwn false if this installation has never stored a bundle there, as after a partial recovery
+ * Fails with `refused` if many guests from the previous recovery bundle are missing from the cluster, as after a
+ * disaster. A new bundle would omit them, so a later recovery would report success without restoring them. A few
+ * deleted guests are tolerated.
+ * @param isOwn false if this installation has never stored a bundle there, as after a partial recovery. No missing
+ * guest is tolerated then.
  */
 export function checkNoLostGuests(
   previous: Receipt | undefined,

@@ -13,16 +13,16 @@ import {isManaged, ScanBatch, scanTarget} from './scan.js'
 import {scrubTarget} from './scrub.js'
 import {updateHolds} from './update-holds.js'
 
-/** A target that has just received a replica. */
+/** A service and the destination at which a backup of it was just stored. */
 export interface UpdatedTarget {
   readonly target: Target
-  /** Time of the new replica, in ms since 1970. */
+  /** Time of the new backup, in ms since 1970. */
   readonly time: number
 }
 
-/** The result of scrubbing and pruning a target after a replica was stored. */
+/** The result of verifying and pruning a destination after a backup was stored there. */
 export interface Maintenance {
-  /** IDs of the replicas that retention has deleted. */
+  /** IDs of the backups that retention has deleted. */
   readonly deleted: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -30,21 +30,21 @@ export interface Maintenance {
 const NOTHING: Maintenance = {deleted: [], warnings: []}
 
 /**
- * Maintains a target right after its backup, which frees space for the next service. Pooled destinations wait for
- * `maintainPools`.
+ * Verifies and prunes a service's backups right after its new backup, which frees space for the next service. Does
+ * nothing for a repository that all services share: `maintainPools` handles that at the end of the run.
  */
 export async function maintainUnlessPooled(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
   return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)
 }
 
-/** Scans, scrubs and prunes one target. */
+/** Lists, verifies and prunes the backups of one service at one destination. */
 export async function maintainTarget(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
   return (await maintain(autopilot, [updated])).get(updated.target.name) ?? NOTHING
 }
 
 /**
- * Maintains each pooled destination once, at the end of a run, and returns the results by the name of the target. A target that another run has
- * locked in the meantime is left for the next backup.
+ * Verifies and prunes each repository that several services share, once at the end of a run. Returns the results by
+ * `Target.name`. A service that another run has locked is skipped until its next backup.
  */
 export async function maintainPools(
   autopilot: Autopilot,
@@ -70,8 +70,8 @@ export async function maintainPools(
 }
 
 /**
- * Frees space at a full destination: the data of failed uploads, and the expired replicas of every service there. Services that
- * another step is working on are skipped. Returns the number of deleted replicas.
+ * Frees space at a full destination by deleting the data of failed uploads and the expired backups of all services.
+ * Services that are in use by another step are skipped. Returns the number of deleted backups.
  */
 export async function reclaimSpace(autopilot: Autopilot, full: Target, destination: Destination): Promise<number> {
   const {catalog, drivers, settings, state} = autopilot
@@ -99,9 +99,9 @@ export async function reclaimSpace(autopilot: Autopilot, full: Target, destinati
 }
 
 /**
- * Returns the replicas that retention would delete now.
- * @param until time of the newest replica, in ms since 1970
- * @param planned replicas that are about to be stored, for a dry run
+ * Returns the backups that retention would delete now.
+ * @param until time of the newest backup, in ms since 1970
+ * @param planned backups that a dry run assumes to have been added
  */
 export function expiredAt(
   autopilot: Autopilot,
@@ -119,11 +119,14 @@ export function expiredAt(
   return expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt)
 }
 
-/** Deletes the expired replicas of one target, or of several targets at one pooled destination. Returns their IDs by the name of the target. */
+/**
+ * Deletes the expired backups of one service, or of several services that share a repository. Returns their IDs by
+ * `Target.name`.
+ */
 function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<Map<string, string[]>> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
-    // Do not prune with a temporary state database. It may lack holds, so held backups could be deleted.
+    // Do not prune while using a temporary state database. It may not know which backups must be kept after data loss.
     if (state.isTemporary) return fail('refused', 'the state database is unavailable')
     const expired = new Map<Target, Receipt[]>()
     let destination: Destination | undefined
@@ -156,8 +159,8 @@ function isPooled({drivers}: Autopilot, target: Target): Promise<boolean> {
 }
 
 /**
- * Scans, scrubs and prunes targets. Nothing is deleted at a target unless its scan and its reads succeed, so that a damaged replica
- * never displaces an intact one.
+ * Lists, verifies and prunes backups. A service's backups are pruned only if listing and verification could be
+ * completed, so that an intact backup is never deleted in favor of a damaged one.
  */
 async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Promise<Map<string, Maintenance>> {
   const targets = updated.map(({target}) => target)
@@ -172,7 +175,8 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
 
   const verified = updated.filter(({target}) => !failures.has(target))
   const pruned = await prune(autopilot, verified)
-  // Pruning reads data, and may have found damage that only a new listing shows.
+  // If the prune failed, it may have found damage in the repository. List the backups again to record which are
+  // affected.
   if (pruned.isErr()) for (const {target} of verified) await scanTarget(autopilot, target)
   const results = targets.map((target) => {
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
@@ -196,7 +200,10 @@ function report(autopilot: Autopilot, target: Target, pruned: Result<string[], F
   return {deleted: pruned.unwrapOr([]), warnings}
 }
 
-/** Sets the protected flag on held backups, because the retention of a Proxmox storage does not know about holds. */
+/**
+ * Sets Proxmox's protected flag on the backups that are kept because of possible data loss, so that the storage's own
+ * retention does not delete them.
+ */
 function protectHeld({catalog}: Autopilot, target: Target, destination: Destination): Async<void> {
   const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
   const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))

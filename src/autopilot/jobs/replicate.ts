@@ -27,19 +27,19 @@ export interface CopyResult {
   readonly backup: string
   readonly time: string
   readonly sizeBytes: number
-  /** False if the newest backup was there already. */
+  /** False if the destination already had the newest backup, so that nothing was copied. */
   readonly isNew: boolean
   readonly deleted: readonly string[]
   readonly warnings?: readonly string[]
 }
 
-/** Runs that copy the newest backups to the other destinations. */
+/** Performs the runs that copy the newest backups from the primary destination to the other destinations. */
 export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   protected readonly kind = 'copy'
 
   /**
-   * Copies the backups of a run to the destinations without their own schedule, and adds the copies to the run's
-   * results.
+   * After a backup run, copies the new backups to all destinations that have no schedule of their own. Adds the copies
+   * to the run's results.
    */
   async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<RunResult<ServiceResult>> {
     const {autopilot} = this
@@ -67,7 +67,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   }
 
   /**
-   * Returns the targets that lack the newest backup, and whose scheduled time has come.
+   * Returns the copies that are due: the destination lacks the service's newest backup, and its scheduled time has
+   * come.
    * @param pauseMs time to wait after a failed attempt
    */
   due(pauseMs = 0): Target[] {
@@ -81,8 +82,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
       const last = state.lastStep(target.name, 'copy')
       if (last?.startedAt === undefined) return true
-      // After damage, wait a day before retrying. Each attempt rereads the damaged data, which in the cloud means the
-      // whole repository.
+      // If the last copy failed because of damage, wait a day before retrying. Each attempt verifies the data again,
+      // which can mean downloading an entire cloud repository.
       const isCostly = pauseMs > 0 && last.result?.['kind'] === 'check-failed'
       if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
       const next =
@@ -91,7 +92,10 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     })
   }
 
-  /** Returns a sentence for each destination that is connected but behind, such as a USB disk that was just plugged in. */
+  /**
+   * Returns a reminder for each destination that is connected but lacks the newest backups, such as a USB disk that was
+   * just plugged in.
+   */
   reminders(targets: readonly Target[]): string[] {
     const {catalog, state} = this.autopilot
     const behind = this.due().filter(
@@ -119,8 +123,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   }
 
   /**
-   * Alerts immediately only if a copy arrived damaged and no finding reports that yet. Other failed copies are retried,
-   * and reported once they are too old.
+   * Alerts about a failed copy only if it arrived damaged and that has not been reported yet. Other failures are
+   * retried silently until the newest copy is too old.
    */
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
@@ -145,7 +149,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(value, maintenance)
     })
-    // A disk that is rarely connected gets its recovery bundle whenever it gets other copies.
+    // Update the recovery bundle at every destination that received copies, so that a rarely connected disk has a
+    // current one too.
     const reached = new Set(updated.map(({target}) => target.destination.name))
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
     for (const target of bundles) await refreshBundle(autopilot, target, {run})
@@ -167,7 +172,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
 
     return safeTry(async function* () {
-      // The bundle of an encrypted destination contains secrets, so it is never copied.
+      // Build a new recovery bundle for each destination instead of copying one, because the bundle for an encrypted
+      // destination contains secrets.
       const {isNew, receipt} = yield* service.name === CLUSTER_EXPORT
         ? ensureBundle(autopilot, target, {run})
         : copyNewest(autopilot, target, {batch, isResumed})
@@ -190,14 +196,15 @@ function withMaintenance(result: CopyResult, {deleted, warnings}: Maintenance): 
   return {...result, deleted, ...(warnings.length > 0 && {warnings})}
 }
 
-/** Returns the targets that receive copies now. */
+/** Returns every combination of a backed-up service and a destination that it is copied to. */
 export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[] {
   const services = settings.services.filter(({backup}) => backup)
   return copyTargets(settings, services)
 }
 
 /**
- * Fails with `not-supported` if a target accepts no form in which the primary destination offers its backups.
+ * Fails with `not-supported` if a copy destination cannot store the primary destination's backups in any form in which
+ * they can be read.
  * @param original the backup to copy; by default, the next one
  */
 export function checkCopyable(
@@ -214,8 +221,9 @@ export function checkCopyable(
 }
 
 /**
- * Returns the newest usable backup that the autopilot has inspected, or else the newest usable one. Inspected backups
- * are preferred because a copy gets signed, and anyone with write access to a Proxmox storage can plant a backup there.
+ * Chooses the backup to copy: the newest usable one that the autopilot checked when making it, or else the newest
+ * usable one. Unchecked backups are avoided because anyone with write access to a Proxmox storage could plant one, and
+ * its copy would be signed as authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
@@ -237,7 +245,7 @@ function copyNewest(
   })
 }
 
-/** Makes sure that a target has an intact replica of a backup. */
+/** Copies a backup to a destination, unless an intact copy is already there. */
 function ensureCopy(
   autopilot: Autopilot,
   target: Target,

@@ -5,9 +5,10 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Opens one finding if the current credentials could not restore the newest backups of some guests, and resolves it
- * once they can. A deployed autopilot also checks its privileges. Other installations send requests only if a backup
- * has settings that only root may restore. Never fails.
+ * Reports guests whose newest backups could not be restored with the current credentials. The report is cleared once
+ * they could. Never fails.
+ * A deployed autopilot always checks its privileges. Other installations query the cluster only if a backup has
+ * settings that only root may restore.
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot

@@ -36,7 +36,7 @@ export interface RestoreJob extends RestoreTarget {
   readonly skipsHealthCheck?: true
 }
 
-/** A restore request as stored in its run step. Earlier versions recorded the same fields. */
+/** A restore request as it is stored in the run history. The field names must stay compatible with earlier versions. */
 interface RecordedOrder extends RestoreJob, RestoreProgress {
   /** True if an attempt may have overwritten some of the original data. Absent before the first attempt. */
   readonly hasBegun?: boolean
@@ -44,7 +44,7 @@ interface RecordedOrder extends RestoreJob, RestoreProgress {
 
 type RestoreOptions = Pick<RestoreContext, 'placeGuest'> & RunOptions
 
-/** Runs that restore services. An interrupted restore can be resumed. */
+/** Performs restore runs. An interrupted restore can be resumed. */
 export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   protected readonly kind = 'restore'
 
@@ -59,7 +59,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     return supported.asyncAndThen(() => this.autopilot.drivers.source(service).planRestore(request))
   }
 
-  /** Fails with `not-supported` if a service can be restored in place only as a whole. */
+  /** Fails with `not-supported` if single files of this service cannot be restored in place. */
   checkPartInPlace(service: ServiceSettings): Result<void, Failure> {
     if (this.autopilot.drivers.source(service).capabilities.partInPlace) return ok()
     return fail('not-supported', `cannot restore single files of ${service.name} in place: it is a guest or a plugin`, {
@@ -75,7 +75,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     return done.ok ? ok(done.value) : err(done.error)
   }
 
-  /** Returns the run of the same restore, if it was started and has not finished. */
+  /** Returns the run ID of an identical restore that was started earlier and has not finished, if there is one. */
   begun(service: ServiceSettings, order: RestoreJob): string | undefined {
     return this.unfinished(service).find((open) => isSame(open.order, order))?.run
   }
@@ -86,14 +86,16 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     return state.transaction(() => {
       const same = this.begun(service, order)
       if (same !== undefined) {
-        // The user may have corrected the mapping since the last attempt.
+        // Update the recorded node, storage and bridge mapping, because the user may have corrected it since the last
+        // attempt.
         const recorded = this.unfinished(service).find(({run}) => run === same)?.order
         if (order.recovery !== undefined) state.setProgress(same, service.name, {...recorded, recovery: order.recovery})
         return same
       }
 
       const run = this.plan([service])
-      // An interrupted restore of another backup has stopped the guest, which must still be started again in the end.
+      // If an interrupted restore of a different backup has stopped the guest, take over its record of whether the
+      // guest was running, so that it is started again afterwards.
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
@@ -111,8 +113,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   }
 
   /**
-   * Keeps the source's own error message for an interrupted restore, because it describes the state that the data was
-   * left in.
+   * Keeps the original error message for an interrupted restore instead of a generic one, because it describes the
+   * state that the data was left in.
    */
   protected override interrupted(_name: string, failed: Failure): Failure {
     return {...failed, kind: 'interrupted'}
@@ -160,7 +162,10 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
       : restored
   }
 
-  /** Waits until a restored service passes its health checks. Fails with `task-failed`, because the backup itself is intact. */
+  /**
+   * Waits until a restored service passes its health checks. If it does not, fails with `task-failed` rather than
+   * `check-failed`, because the backup itself is intact.
+   */
   private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
     const {settings, signal, timing} = this.autopilot
     const checks = settings.monitoring.services.find((service) => service.name === name)
@@ -211,12 +216,12 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
 }
 
 /**
- * Drops the receipt fields that a restore does not need. They can be large, and `autopilot runs` prints the recorded
- * request.
+ * Drops the backup metadata that a restore does not need. It can be large, and `autopilot runs` prints the recorded
+ * restore request.
  */
 function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  // The components tell a restore in place which paths the backup covers.
+  // Keep the component list for an in-place restore, which needs to know which paths the backup covers.
   return inPlace && components !== undefined ? {...needed, components} : needed
 }
 
@@ -227,7 +232,10 @@ function isSame(a: RestoreJob, b: RestoreJob): boolean {
   )
 }
 
-/** True if a restore in place has overwritten everything that an interrupted one may have left incomplete. */
+/**
+ * True if a completed in-place restore covers all the files of an interrupted one, so that nothing half-restored
+ * remains.
+ */
 function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
   return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')
 }

@@ -16,15 +16,18 @@ import {isUnreachableFailure} from '../settings/run.js'
 import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../settings/target.js'
 import {applyFindings, reviewTarget} from './findings.js'
 
-/** Maximum length of a Linux host name. Anyone may have written the name in a foreign backup. */
+/**
+ * Host names from other installations' backups are cut to this length, the Linux limit, because anyone may have written
+ * them.
+ */
 const MAX_NAME_LENGTH = 64
 /**
- * A batch of scans may share a listing for this long. A run can take days, and a listing from its start would be
- * outdated.
+ * How long one listing of a destination may be reused for other services. A run can take days, so a listing from its
+ * start would be outdated.
  */
 const MAX_BATCH_AGE_MS = 300_000
 
-/** The origin of the backups that this machine has made with another config file. */
+/** The origin shown for backups that this machine made with a different config file. */
 export const OTHER_FILE = 'another config file'
 
 export interface ScanResult {
@@ -33,7 +36,10 @@ export interface ScanResult {
   readonly foreign: readonly Backup[]
 }
 
-/** Lets the scans of several targets share their requests, such as one listing of a storage for all of its guests. */
+/**
+ * Lets several services share requests when their backups are listed, for example one listing of a Proxmox storage for
+ * all guests.
+ */
 export class ScanBatch {
   readonly #before: ReadonlyMap<string, readonly Replica[]>
   readonly #startedAt: number
@@ -46,7 +52,10 @@ export class ScanBatch {
     this.#startedAt = autopilot.timing.now()
   }
 
-  /** Returns the replicas that the catalog had before the first request; undefined if the target needs a request of its own. */
+  /**
+   * Returns the backups that were recorded when the batch started. Undefined if the batch is too old or does not
+   * include this service and destination, so that a separate request is needed.
+   */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
     return isCurrent ? this.#before.get(name) : undefined
@@ -54,14 +63,17 @@ export class ScanBatch {
 }
 
 export interface ScanOptions {
-  /** Also list the backups of former guests and on other storages, which may be slow. */
+  /**
+   * Also list backups of earlier guests with the same service name, and backups on other storages. This may be slow.
+   */
   readonly withOthers?: boolean
   readonly batch?: ScanBatch | undefined
 }
 
 /**
- * Lists a target, and records in the catalog what has appeared, changed or disappeared. A failure is recorded too.
- * Fails with `config-invalid` if the destination is only another address of an earlier destination of the service.
+ * Lists a service's backups at one destination, and records which have appeared, changed or disappeared. A failure to
+ * list them is recorded too. Fails with `config-invalid` if the destination turns out to be the same storage as another
+ * destination of the service.
  */
 export function scanTarget(
   autopilot: Autopilot,
@@ -69,8 +81,8 @@ export function scanTarget(
   {batch, withOthers = false}: ScanOptions = {},
 ): Async<ScanResult> {
   const {catalog, drivers, signal, state} = autopilot
-  // Note the known replicas before listing. A replica that another process stores during the listing must not count as
-  // missing.
+  // Take the list of known backups before listing the destination. Otherwise, a backup that another process stores in
+  // the meantime would count as missing.
   const batched = batch?.replicasBefore(target)
   const before = batched ?? catalog.replicas(target)
   const known = before.map(({receipt}) => receipt)
@@ -105,8 +117,8 @@ function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
 }
 
 /**
- * True if this installation is responsible for deleting a replica. Another installation may back up the same guest to
- * the same storage.
+ * True if this installation made a backup and may therefore prune it. Another installation may back up the same guest
+ * to the same storage.
  */
 export function isManaged({settings, state}: Autopilot, {computer, configFile, run}: Receipt): boolean {
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
@@ -117,8 +129,8 @@ export function measurementOf({fingerprint, receipt}: Listed): Measurement {
 }
 
 /**
- * Fails if a destination is the same storage as an earlier one. Each backup would count twice, and pruning the copies
- * would delete the originals.
+ * Fails if a destination is really the same storage as another one in the config file. Each backup would count twice,
+ * and pruning the copies would delete the originals.
  */
 function checkDistinct({catalog, settings}: Autopilot, target: Target, {replicas}: Listing): Result<void, Failure> {
   const objects = new Set(replicas.flatMap(({objectId, origin}) => (origin === undefined ? (objectId ?? []) : [])))
@@ -154,9 +166,9 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 }
 
 /**
- * Corrects a listing for the replicas that another process has pruned, protected or released while it was under way.
- * @param before the catalog's replicas from before the listing
- * @param after the catalog's replicas now
+ * Corrects a listing for backups that another process deleted, protected or unprotected while the listing was running.
+ * @param before the recorded backups from before the listing
+ * @param after the recorded backups now
  */
 function withLaterChanges(listing: Listing, before: readonly Replica[], after: readonly Replica[]): Listing {
   const byId = (replicas: readonly Replica[]) => new Map(replicas.map((replica) => [replica.receipt.id, replica]))
@@ -181,7 +193,8 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
   if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
 
-  // Write no observation for an unchanged replica. The scan record already shows that the replica was seen.
+  // Do not update the record of an unchanged backup. The recorded time of the listing already shows when it was last
+  // seen.
   const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
   const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
   const isUnchanged =
@@ -191,8 +204,8 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
 }
 
 /**
- * Removes expectedly deleted replicas from the catalog. Other deleted replicas stay recorded as missing until the user
- * acknowledges them.
+ * Handles backups that have disappeared from a destination. If that was expected, for example because of retention,
+ * their records are removed. Otherwise they are recorded as missing until the user acknowledges that.
  */
 function recordDeletedReplicas(
   autopilot: Autopilot,
@@ -222,8 +235,8 @@ function recordDeletedReplicas(
       ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
       : expired.includes(receipt.id)
     const {condition} = assess(replica)
-    // Keep the record of a damaged held backup. It is the only sign that the lost data of its finding can no longer be
-    // restored.
+    // If a damaged backup was being kept because of a data loss, report it as missing. Otherwise the user would not
+    // learn that the lost data can no longer be restored.
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
@@ -233,8 +246,8 @@ function recordDeletedReplicas(
 }
 
 /**
- * Returns the origin of a foreign replica, such as another machine, or undefined if the replica belongs to this
- * service.
+ * Returns where a listed backup comes from, such as another machine. Undefined if it belongs to this service and
+ * installation.
  */
 function originOf(
   {settings, state}: Autopilot,
@@ -254,16 +267,17 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // Take over the backups of a config file that no longer exists because it was moved or lost. Its successor starts
-  // without backups of its own.
+  // If the backup's config file no longer exists, assume that it was moved or lost, and treat its backups as belonging
+  // to the current file. This applies only if the current file had no backups of the service before.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 
 /**
- * Takes findings and holds from the receipts if the catalog lacks them, because the state database was lost or a run was killed.
- * @param adopted the receipts that a listing has just added to the catalog
- * @param known the receipts of the service that the catalog had before
+ * Rebuilds the reported problems, and the list of backups to keep from deletion, from the metadata stored with the
+ * backups. This is needed after the state database was lost or a run was killed.
+ * @param adopted the backups that a listing has just discovered
+ * @param known the backups of the service that were already recorded
  */
 function recoverRecords(
   autopilot: Autopilot,
@@ -272,7 +286,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // A Proxmox storage does not store summaries, so a copy may carry findings that the known backup lacks.
+  // Ignore known backups without a stored summary, such as those on a Proxmox storage. A copy of such a backup may have
+  // the summary, with problems that still need to be recovered.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -295,8 +310,8 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Keeps a backup that was offline when the state database was rebuilt, because it may be the last one with lost data.
- * It becomes a baseline, so that retention keeps it until the next backup was compared with it.
+ * Handles a backup whose destination was offline while the state database was rebuilt. It may be the last backup of
+ * files that have since been lost, so it is kept from deletion until the next backup has been compared with it.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -16,15 +16,19 @@ import {serverRepairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDe
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
 
-/** A little less than a day, so that a nightly run that starts a minute early does not skip its reads. */
+/**
+ * The minimum time between verifications of a backup. It is a little less than a day, so that a nightly run that starts
+ * a minute early still verifies.
+ */
 const DAILY_MS = 22 * 3_600_000
 const PARALLEL_SCANS = 4
 /** The most data that `status` verifies while the user waits: about two minutes of reading on a hard disk. */
 export const INTERACTIVE_BYTES = 2e10
 
 /**
- * Scans targets, verifies the replicas that are due, and updates the findings. Failures are recorded in the catalog.
- * @param budgetBytes the most to read in total. With a budget, the daily rereads are left to the next backup or the
+ * Lists the backups at the given destinations, verifies those that are due, and updates the reported problems. Failures
+ * are recorded instead of returned.
+ * @param budgetBytes the most data to read in total. If set, routine re-verification is left to the next backup or the
  * daemon.
  */
 export async function refreshTargets(
@@ -36,10 +40,12 @@ export async function refreshTargets(
   const batch = new ScanBatch(autopilot, targets)
   const refresh = (target: Target) =>
     scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
-      // Skip targets that a run is working on. It may be deleting replicas, which a read would mistake for damage.
+      // Do not verify while a run is working on these backups. It may be deleting some, which would be mistaken for
+      // damage.
       state.isRunning(target.name) ? ok() : scrubTarget(autopilot, target, destination, budgetBytes / targets.length),
     )
-  // The primary destination comes first, because a copy's destination is compared with it.
+  // List the primary destination first, because the copy destinations are compared with it to detect that they are the
+  // same storage.
   for (const isPrimary of [true, undefined]) {
     const group = targets.filter(({destination}) => destination.isPrimary === isPrimary)
     await catalog.batchScans(() => fanOut(group, ({name}) => name, refresh, {parallel: PARALLEL_SCANS, signal}))
@@ -52,9 +58,9 @@ export async function refreshTargets(
 }
 
 /**
- * Verifies changed replicas, the newest replica if it was never read, and then the least recently read ones within the
- * `read_back` budget. Damage is recorded in the catalog. Fails with the destination's failure if a read or scan cannot
- * be done.
+ * Verifies a service's backups at one destination, in this order: modified backups, the newest one if it was never
+ * verified, and then those verified longest ago, as far as the `read_back` setting allows. Damage is recorded, not
+ * returned. Fails with the destination's failure if it cannot be listed or read.
  */
 export function scrubTarget(
   autopilot: Autopilot,
@@ -92,7 +98,8 @@ export function scrubTarget(
     }
 
     if (destination.isPooled) {
-      // A repository manages its own read budget, and any routine read triggers its daily check.
+      // A restic repository decides itself how much data to verify per day. Verifying any one of its backups triggers
+      // that daily check.
       const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
       const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
       for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
@@ -101,15 +108,15 @@ export function scrubTarget(
       yield* rereadWithinBudget(autopilot, target, receipts, read)
     }
 
-    // Damage in a repository may affect other replicas, which only a new listing shows.
+    // Damage in a repository may affect other backups too. List them again to record which.
     if (hasDamage) yield* scanTarget(autopilot, target)
     return ok()
   })
 }
 
 /**
- * Rereads replicas within the budget. A replica can only be read completely, so each read delays the next one in
- * proportion to its size.
+ * Verifies older backups again, at the rate that the `read_back` setting allows. A backup can only be read as a whole,
+ * so a larger one postpones the next verification for longer.
  */
 function rereadWithinBudget(
   {catalog, settings, state, timing}: Autopilot,
@@ -122,12 +129,12 @@ function rereadWithinBudget(
     catalog
       .replicas(stored)
       .reduce((sum, replica) => sum + (assess(replica).condition === 'missing' ? 0 : replica.receipt.sizeBytes), 0)
-  // If the read budget is given in bytes, all services at a destination share it.
+  // If the `read_back` setting is a size rather than a percentage, all services at a destination share that amount.
   const sharing = readBack !== undefined && 'bytes' in readBack ? settings.services : []
   const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
   const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
   const targetBytes = Math.max(1, bytesOf(target))
-  // Rotated disks that are mounted at the same path each have their own read budget.
+  // Track verification separately for each disk, because rotated disks are mounted at the same path.
   const {address, medium} = catalog.scan(target) ?? {}
   const key = `read-back ${JSON.stringify([target.name, address, medium])}`
 
@@ -135,8 +142,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // Reset a due time that is more than one cycle ahead. It comes from an earlier, smaller budget or from a wrong
-    // clock.
+    // If the next verification is due more than one full cycle from now, make it due now. That time must come from an
+    // earlier, lower `read_back` setting or from a wrong clock.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -150,8 +157,8 @@ function rereadWithinBudget(
 }
 
 /**
- * Verifies a replica and records the result. Returns a description of the damage, or undefined if there is none. Fails
- * like `Destination.verify`.
+ * Verifies a stored backup and records the result. Returns a description of the damage, or undefined if there is none.
+ * Fails like `Destination.verify`.
  */
 export function readReplica(
   autopilot: Autopilot,
@@ -167,7 +174,7 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // A foreign backup is not in the catalog, so its condition depends on this read alone.
+    // Backups made by another installation are not recorded, so their condition is judged by this read alone.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined
@@ -175,8 +182,9 @@ export function readReplica(
 }
 
 /**
- * Reads every byte of the newest replica of a target, or of all of them. On a new machine, which has no backups of its own, it reads
- * the foreign ones. Fails with `check-failed` if one is damaged, missing or unsigned.
+ * Fully verifies the newest backup of a service at one destination, or all of its backups. If this installation has
+ * none there, as on a new machine, verifies those made by other installations. Fails with `check-failed` if one is
+ * damaged, missing or unsigned.
  */
 export function verifyTarget(
   autopilot: Autopilot,
@@ -205,7 +213,7 @@ export function verifyTarget(
     }
 
     if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
-    // Damage in a repository may affect other replicas, which only a new listing shows.
+    // Damage in a repository may affect other backups too. List them again to record which.
     await scanTarget(autopilot, target)
     const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
     return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})

@@ -15,19 +15,20 @@ import {freeSpace} from './forecast.js'
 import {reclaimSpace} from './maintenance.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 
-/** Free space must have grown by this factor to justify a second attempt. */
+/**
+ * After a backup failed on a full disk, it is retried if cleanup has increased the free space by at least this factor.
+ */
 const MIN_FREE_SPACE_GAIN = 1.1
 
 /** The options of a run that stores backups or copies. */
 export interface StoreOptions extends RunOptions {
-  /** The scan batch that all steps of the run share. */
+  /** Lets all steps of the run share their listings of the destinations. */
   readonly batch?: ScanBatch
 }
 
 /**
- * Stores one replica, for a backup or a copy, and records its receipt. If the destination is full, deletes expired
- * replicas and retries once. Fails with `no-capacity` if there is still no space, or with the failure of the
- * destination or of `send`.
+ * Stores a backup or a copy at one destination. If the destination is full, deletes expired backups and retries once.
+ * Fails with `no-capacity` if there is still no space, or with the failure of the destination or of `send`.
  * @param send writes and commits the data
  */
 export function storeReplica<T extends {readonly stored: Listed}>(
@@ -56,7 +57,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     let sent = await attempt()
     if (sent.isErr() && sent.error.kind === 'no-capacity') {
       const deleted = await reclaimSpace(autopilot, target, destination)
-      // With no more space than before, another attempt would take as long and fail in the same way.
+      // Retry only if space was freed. Otherwise the upload would take just as long and fail again.
       if (deleted > 0 || ((await free()) ?? 0) > freeBefore * MIN_FREE_SPACE_GAIN) {
         sent = await attempt()
         if (sent.isErr() && sent.error.kind === 'no-capacity') await reclaimSpace(autopilot, target, destination)
@@ -65,7 +66,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
 
     if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
       return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
-    // A failed upload may have revealed damage in the repository.
+    // A failed upload may have revealed damage in the repository. List the backups again to record it.
     if (sent.isErr() && sent.error.kind === 'check-failed') await scanTarget(autopilot, target)
     return sent
   })
@@ -101,7 +102,8 @@ function withSpaceDetails(
 }
 
 /**
- * Records a replica that was just stored and verified. It replaces any other replica of the same backup at that target.
+ * Records a backup that was just stored and verified. If an earlier copy of it had gone missing from that destination,
+ * that record is removed.
  */
 export function recordStored({catalog, timing}: Autopilot, target: Target, stored: Listed): void {
   const {objectId, receipt} = stored

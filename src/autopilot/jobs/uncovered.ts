@@ -5,12 +5,14 @@ import type {UncoveredItem} from '../catalog/source.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {reportFindings} from './findings.js'
 
-/** Limit for the items in one finding, because alerts are read on a phone. */
+/**
+ * How many items to name in an alert about data that is not backed up. It is small, because alerts are read on a phone.
+ */
 const MAX_LISTED = 3
 
 /**
- * Records one notice for each host with data that no service covers. The subject lists the host and the items, so a new item opens
- * a new finding. Covering some of the items keeps the finding and its acknowledgement.
+ * Reports each host that has data which no service backs up. When more such data appears, the host is reported again,
+ * even if the user acknowledged the earlier notice. Backing up some of the data does not cause a new alert.
  */
 export async function reviewUncovered(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
   const hosts = await autopilot.drivers.uncovered?.(services)

@@ -7,9 +7,9 @@ import type {Target} from '../settings/target.js'
 const RECENT_UPDATES = 200
 
 /**
- * Returns the holds that updates cause at a target. The backup from before an update is a rollback point for
- * `keep_snapshot`, and for longer if the last update has left the service broken. Such backups do not count toward
- * `keep_last`.
+ * Returns the backups that retention must keep because of updates. A backup made before an update is kept as a rollback
+ * point for the `keep_snapshot` period, or longer if the update left the service broken. The newest regular backups are
+ * returned too, so that pre-update backups do not count toward `keep_last`.
  */
 export function updateHolds(
   {settings, state, timing}: Autopilot,

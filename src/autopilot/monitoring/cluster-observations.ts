@@ -21,8 +21,8 @@ export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: C
   const [node = '', storage] = key.split('/')
   const known = nodes.find((member) => member.node === node)
   if (isNode || (storage !== undefined && known === undefined)) return known === undefined
-  // Proxmox VE does not list the storages of an offline node, so a missing storage counts as removed only if its nodes
-  // are online.
+  // Treat a missing storage as removed only if its nodes are online, because Proxmox VE does not list the storages of
+  // an offline node.
   const isComplete = storage === undefined ? nodes.every(({status}) => status === 'online') : known?.status === 'online'
   return isComplete && ![...storages, ...unavailable].some((entry) => storageKey(entry) === key)
 }

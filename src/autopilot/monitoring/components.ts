@@ -40,7 +40,8 @@ export async function observeComponents(autopilot: Autopilot, {checks, name}: Se
   health.forget(removed.filter(({state}) => state === 'up'))
   return [
     ...results.filter(({isPending}) => !isPending).map((result) => observe(identify(result.name), result.problem)),
-    // Report a failed component that has been removed as healthy, so that its alert is resolved.
+    // If a failed component, such as a disk, has since been removed, record a passing result for it. Otherwise its
+    // alert would never be resolved.
     ...removed.filter(({state}) => state !== 'up').map((last) => observe(last)),
   ]
 }

@@ -8,9 +8,9 @@ const MISSED_CHECKS = 3
 const MIN_LIFETIME_MS = 10 * 60_000
 
 /**
- * Returns the health to display, by name. An `up` result becomes `unknown` if it has expired, or if the latest cluster
- * data did not include it. Expired results are omitted unless they belong to a service with health checks. Failures
- * stay until a check clears them.
+ * Returns the health to display for each monitored item, by name. Failures are shown until a check clears them. An `up`
+ * result becomes `unknown` if the item was missing from the latest cluster data. An `up` result that is too old also
+ * becomes `unknown` for a service with health checks, and is omitted for anything else.
  * @param now ms since 1970
  */
 export function currentHealth(
@@ -30,8 +30,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // All results from one cluster query share a timestamp. A result that is older than the API's result was missing
-    // from the latest query.
+    // Detect items that were missing from the latest cluster query. All results of one query share a timestamp, so
+    // theirs is older than that of the API's own health result.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)
@@ -46,7 +46,8 @@ export function currentHealth(
 }
 
 /**
- * Adds the problems of failed components to their service. The service still works, but its status must not be `ok`.
+ * Adds the problems of failed components, such as disks, to the health of their service. The service still works, but
+ * its status must not be `ok`.
  */
 function withComponentProblems(health: Health, all: readonly Health[]): Health {
   if (health.kind !== 'service' || health.problem !== undefined) return health

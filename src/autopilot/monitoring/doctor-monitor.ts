@@ -19,16 +19,19 @@ const CONNECTION = 'connection'
  */
 const SMART_MS = 24 * 3_600_000
 /**
- * Open `doctor` findings are rechecked once per step. A step lasts this many health check intervals, which is five
- * minutes by default.
+ * How often the unresolved problems from `homelab doctor` are rechecked, as a number of health check intervals. With
+ * the default interval, that is every five minutes.
  */
 const STEP_INTERVALS = 5
 const FULL_STEPS = 12
-/** The `doctor` checks that may send one request per guest. Their open findings are rechecked less often. */
+/**
+ * The `homelab doctor` checks that may send one request per guest. Because of that cost, their unresolved problems are
+ * rechecked less often.
+ */
 const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'snapshots'])
 const COSTLY_STEPS = 4
 
-/** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new finding. */
+/** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
 export class DoctorMonitor {
   private smartAt = Number.NEGATIVE_INFINITY
   private fullAt = Number.NEGATIVE_INFINITY
@@ -41,8 +44,8 @@ export class DoctorMonitor {
   }
 
   /**
-   * Runs all `doctor` checks if a full run is due. Otherwise reruns only the checks with open findings, to notice a fix
-   * quickly.
+   * Runs all `homelab doctor` checks if a full run is due. Otherwise reruns only the checks with unresolved problems,
+   * to notice a fix quickly.
    */
   async runDue(): Promise<void> {
     const {state, timing} = this.autopilot
@@ -77,8 +80,8 @@ export class DoctorMonitor {
     // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
-    // Retry the SMART check early only if it failed entirely. Otherwise one disk without SMART data would keep all
-    // other disks awake.
+    // Retry the SMART check ahead of schedule only if it failed for all disks. Otherwise, one disk without SMART data
+    // would cause constant retries that keep the other disks from sleeping.
     const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
     const unchecked = new Set([...failed, ...CHECK_NAMES.filter((name) => !selected.includes(name))])
@@ -86,8 +89,8 @@ export class DoctorMonitor {
   }
 
   /**
-   * Queues alerts for new and resolved `doctor` findings.
-   * @param unchecked the checks that did not run or failed, whose open findings must stay open
+   * Queues alerts for the problems that `homelab doctor` has newly found or no longer finds.
+   * @param unchecked the checks that did not run or failed, whose earlier problems must not be reported as resolved
    */
   private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
@@ -125,7 +128,8 @@ export class DoctorMonitor {
 const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'quorum', 'replications'])
 
 /**
- * Returns the alert for a `doctor` finding. If the fix is not a single `homelab` command, the next step is `doctor`, which prints it.
+ * Returns the alert for a problem that `homelab doctor` found. If the fix is a single `homelab` command, the alert
+ * suggests it. Otherwise it suggests running `homelab doctor`, which prints the fix.
  * @param offlineNode the name of a node that is offline, if there is one
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
@@ -147,8 +151,8 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
 const needsStorages = (check: string): boolean => check === 'backups' || check === 'disks'
 
 /**
- * True if an unreachable node or storage may hide a check's earlier findings, so that they must not be reported as
- * resolved.
+ * True if a `doctor` check could not see everything, because a node or storage is unreachable. Its earlier problems
+ * must then not be reported as resolved.
  */
 function isHidden(check: string, found: readonly Finding[]): boolean {
   return found.some((finding) =>
@@ -174,8 +178,8 @@ function isMonitored({check, message}: Finding): boolean {
 const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
 
 /**
- * The `doctor` checks with at most one finding per subject. The finding keeps its ID when its message changes, as when
- * a certificate expires.
+ * The `homelab doctor` checks that report at most one problem per node or other item. Such a problem keeps its ID when
+ * its message changes, for example from "certificate expires soon" to "has expired".
  */
 const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 
@@ -186,8 +190,8 @@ function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'su
 }
 
 /**
- * True if an open alert with this name already covers the finding: the message is the same, and no new guest or node is
- * affected.
+ * True if an alert was already raised for this `doctor` problem: the message is the same, and no additional guest or
+ * node is affected.
  */
 function isAlreadyReported(name: string | undefined, subject: string, message: string): boolean {
   if (name === undefined) return false

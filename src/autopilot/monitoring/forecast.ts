@@ -10,8 +10,8 @@ export interface StoragePoint {
 }
 
 /**
- * Returns the days until a storage is full, or undefined if its usage is not growing. The growth rate is the median
- * over all pairs of days, so that one-time events such as a guest migration do not distort the forecast.
+ * Returns the days until a storage is full, or undefined if its usage is not growing. The growth rate is the median of
+ * the rates between every two days. That way, one-time events such as a guest migration do not distort the forecast.
  */
 export function daysUntilFull(points: readonly StoragePoint[], totalBytes: number): number | undefined {
   const days = new Map<number, number>()

@@ -72,8 +72,8 @@ export class Monitor {
 
   /**
    * Runs health checks, and records their results and alerts in one transaction.
-   * @param repeat true to repeat failed checks until the failure threshold is reached; false to leave that to later
-   * rounds and to batch database writes
+   * @param repeat true to retry failed checks right away until the failure threshold is reached. If false, later rounds
+   * do the retrying, and database writes are batched.
    * @param maxAgeMs maximum age of cached results for the cluster and the internet connection
    * @param withCluster true to also check nodes and storages
    */
@@ -116,8 +116,8 @@ export class Monitor {
   }
 
   /**
-   * True if the same failure was already counted in this interval. A shared dependency is rechecked for every failing
-   * service, and would otherwise reach the failure threshold within seconds.
+   * True if the same failure was already counted in this check interval. A dependency is rechecked for every failing
+   * service that needs it. Counting each of those checks would mark it as down within seconds.
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
@@ -139,15 +139,15 @@ export class Monitor {
         outbox.queue(alertFor(change, result))
     }
 
-    // Also resolve outages that only a backup or update run noticed, because they began and ended between two health
-    // checks.
+    // Resolve the open alert of any item that is healthy now, even if no health check saw it fail. A backup or update
+    // may have noticed a short outage between two checks.
     const open = new Set(state.messages.open('health').map(({name}) => name))
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-      // End an open-ended mute if the service is still healthy long after it was muted, because the expected downtime
-      // never came.
+      // A service can be muted until it recovers. If it is still healthy long after that, unmute it, because the
+      // expected downtime never came.
       state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
     }
   }
@@ -166,8 +166,8 @@ export class Monitor {
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,
-      // A node upgrade locks the node under its monitored name, such as `node pve1`, so the node counts as in
-      // maintenance.
+      // A node counts as in maintenance while it is being upgraded. The upgrade holds a lock with the same name that
+      // monitoring uses, such as `node pve1`.
       inMaintenance: (subject) =>
         windows.some(({services}) => services?.some((name) => name === subject.name || isAbout(subject, name)) ?? true),
     }
@@ -183,7 +183,8 @@ export class Monitor {
   ): Promise<Observation[]> {
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
-    // A new failure may come from a dependency whose cached result is outdated, so recheck both without the cache.
+    // When a service starts failing, the cause may be a dependency that still looks healthy in the cache. So recheck
+    // the service and its dependencies without the cache.
     const {health, settings} = this.autopilot
     const known = health.last()
     const isNew = ({name, problem}: Observation): boolean =>
@@ -230,8 +231,8 @@ export class Monitor {
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
       ...(await this.components.of(composite, (service) => observeComponents(this.autopilot, service), waitMs)).flat(),
     ]
-    // If an external check failed although the internet connection was up, test the connection again: it may just have
-    // dropped.
+    // If a service's public URL failed its check although the internet connection seemed up, test the connection again,
+    // because it may just have dropped.
     const isSuspicious =
       offline === undefined && observed.some(({dependsOn}) => dependsOn.some(({kind}) => kind === 'internet'))
     const problem = isSuspicious ? (await this.uplink.get(0)).value : offline
@@ -244,8 +245,8 @@ export class Monitor {
       ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await this.folder()),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
-      // Monitor the heartbeat URL itself. An external monitor that has never received a heartbeat would not notice a
-      // mistyped URL.
+      // Send an alert if the heartbeat URL cannot be reached. If the URL is mistyped, the external monitor never
+      // receives a first heartbeat, and so would never raise an alarm itself.
       ...this.own('heartbeat', '', 'service_down', this.autopilot.heartbeatProblem).map((result) => ({
         ...result,
         dependsOn: [UPLINK],
@@ -329,14 +330,16 @@ export class Monitor {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
     const started = timing.now()
-    // Skip external checks while the internet connection is down, because each would only wait for its timeout.
+    // Skip the checks of public URLs while the internet connection is down, because each would only wait for its
+    // timeout.
     const problems = await Promise.all(
       checks.map(async (check) =>
         offline !== undefined && isExternal(check) ? `no ${UPLINK.name}` : checker.probe(check),
       ),
     )
     const failed = checks.filter((_, at) => problems[at] !== undefined)
-    // Prefer to report a failed local check, because an internet outage cannot explain that failure.
+    // If several checks of a service failed, report one on the local network first, because an internet outage cannot
+    // explain that failure.
     const certain = failed.filter((check) => problems[checks.indexOf(check)]?.startsWith(CANNOT_CHECK) !== true)
     const first = certain.find((check) => !isExternal(check)) ?? certain[0] ?? failed[0]
     if (first === undefined)
@@ -348,7 +351,10 @@ export class Monitor {
     }
   }
 
-  /** Returns the reason why the internet connection is down, or undefined as soon as any uplink server responds. */
+  /**
+   * Returns the reason why the internet connection is down. Returns undefined as soon as any of the test servers
+   * responds.
+   */
   private offline(): Promise<string | undefined> {
     const {uplink} = this.autopilot.settings.monitoring
     let left = uplink.length
@@ -359,7 +365,8 @@ export class Monitor {
           .part(Checker)
           .probe(check)
           .then((problem) => {
-            // An uplink check that cannot run, as with the simulator, is no evidence of an internet outage.
+            // If the internet connection test cannot run at all, for example with the simulator, do not count that as
+            // an internet outage.
             if (problem === undefined || problem.startsWith(CANNOT_CHECK)) resolve(undefined)
             else if (--left === 0) resolve(problem)
           })
@@ -441,8 +448,8 @@ function guestState(
           : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
       }),
       ({message}) => {
-        // A few minutes after a node fails, Proxmox VE stops listing the names of its guests. Assume that a guest which
-        // cannot be found by name is one of those nameless guests.
+        // If the guest cannot be found by name, assume that it is on an offline node. A few minutes after a node fails,
+        // Proxmox VE stops listing the names of its guests.
         const nameless = guests
           .unwrapOr([])
           .filter((candidate) => guest.vmid === undefined && isNameUnknown(candidate) && candidate.type === type)

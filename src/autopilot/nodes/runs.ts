@@ -30,7 +30,7 @@ export interface UpgradingNodes {
   available(node: string): Promise<Result<readonly AvailableUpdate[], Failure>>
   drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
   install(node: string, run: string): Promise<Result<Applied, Failure>>
-  /** Reboots the node, unless its boot ID has changed, which means that it was already rebooted. */
+  /** Reboots the node. Does nothing if its boot ID has changed, because then it has already rebooted. */
   restart(node: string, bootId: string): Promise<Result<void, Failure>>
   return(node: string): Promise<Result<void, Failure>>
 }
@@ -79,7 +79,10 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     super(autopilot)
   }
 
-  /** Records an upgrade run together with the risks the user accepted, so that `resume` applies the same rules. */
+  /**
+   * Records a node upgrade together with the risks that the user accepted, so that the `resume` command applies the
+   * same rules.
+   */
   planWith(nodes: readonly string[], rules: UpgradeRules): string {
     const run = this.plan(nodes.map((node) => upgradeTarget(node)))
     for (const node of nodes) this.autopilot.state.setProgress(run, upgradeTarget(node).name, {phase: 'check', rules})
@@ -87,8 +90,9 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
   }
 
   /**
-   * Fails with `locked` if another upgrade is running, and with `refused` if an earlier one stopped partway through one
-   * of these nodes. A new run would assume that the drained node was always empty, and would not move its guests back.
+   * Checks that a node upgrade may start. Fails with `locked` if another upgrade is running, and with `refused` if an
+   * earlier upgrade of one of these nodes is unfinished. That upgrade may have moved the node's guests away, and a new
+   * one would not know to move them back.
    */
   checkNoUnfinishedUpgrade(nodes: readonly string[]): Result<void, Failure> {
     const {state} = this.autopilot
@@ -113,7 +117,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     return ok(names.map((name) => upgradeTarget(name.slice(PREFIX.length))))
   }
 
-  /** Records every failed upgrade as unfinished, so that `resume` continues it. */
+  /** Records every failed node upgrade as unfinished, so that the `resume` command continues it. */
   protected override outcomeOf(): Outcome {
     return 'unknown'
   }
@@ -255,7 +259,7 @@ export function upgradedText({restarted, updates, warnings = []}: Omit<UpgradedN
   return [restarted ? `${installed}; restarted` : installed, ...warnings].join('\n  ')
 }
 
-/** Extracts the progress fields from a recorded step, dropping the error of the previous attempt. */
+/** Extracts the saved progress of a node upgrade, without the error of the previous attempt. */
 function progressOf({bootId, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
   return defined({bootId, installed, storages, updates, warnings})
 }

@@ -49,7 +49,10 @@ export interface NodeUpgradeSettings {
   readonly parallel: number
   readonly waitOptions: () => WaitOptions
   readonly maxBackupAgeSeconds: number
-  /** IDs of backups that are damaged or much smaller than earlier ones. They do not count as recent backups. */
+  /**
+   * IDs of backups that are damaged or much smaller than earlier ones. They are ignored when checking that each guest
+   * has a recent backup.
+   */
   readonly suspectBackups: ReadonlySet<string>
   /** Boot ID of this machine, used to refuse upgrading the node that runs the autopilot. */
   readonly ownBootId: string
@@ -64,7 +67,10 @@ export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shu
 }
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
-/** Task types of guest consoles. An upgrade does not wait for them, because they end when the guests are migrated. */
+/**
+ * The Proxmox task types of open guest consoles. A node upgrade does not wait for these tasks, because they end when
+ * the guests are migrated.
+ */
 const CONSOLES: ReadonlySet<string> = new Set(['spiceproxy', 'vncproxy'])
 
 /** Upgrades the nodes of a cluster. Uses SSH for everything that the API does not offer. */
@@ -310,8 +316,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 }
 
 /**
- * Returns the failure for a node that cannot enter maintenance mode, without which HA would move its guests straight
- * back.
+ * Returns the error for a node that cannot enter maintenance mode. That mode is required, because high availability
+ * (HA) would otherwise move migrated guests straight back to the node.
  */
 function noMaintenance(node: string, {message}: Failure): Failure {
   return failure('refused', `cannot put ${node} into maintenance, so HA keeps its guests there: ${message}`, {

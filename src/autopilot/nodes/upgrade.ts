@@ -28,7 +28,7 @@ export interface UpgradeProgress {
   readonly installed?: readonly AvailableUpdate[]
   /** Warnings about updates that were not installed, with the reasons. */
   readonly warnings?: readonly string[]
-  /** Storages that were active before the upgrade. */
+  /** Storages that were active before the node upgrade. They must be active again before the guests are moved back. */
   readonly storages?: readonly string[]
   /** The node's boot ID before the reboot. A different ID means that the node has rebooted. */
   readonly bootId?: string
@@ -62,7 +62,7 @@ export interface NodeView {
     /** Names of the running guests. */
     readonly guests: readonly string[]
     readonly activeStorages: readonly string[]
-    /** Guests without a recent backup. Only checked before the upgrade starts. */
+    /** The node's guests that have no recent backup. Only checked before the node upgrade starts. */
     readonly unsaved?: readonly string[]
   }
 }
@@ -74,8 +74,9 @@ export type NextUpgradeStep =
   | {readonly waitFor: string; readonly problem?: Failure}
 
 /**
- * Returns the next safe step of an upgrade. Fails with `no-quorum` if rebooting the node would risk the quorum, and
- * with `refused` if guests lack a recent backup or were started on the drained node.
+ * Returns the next safe step of a node upgrade. Fails with `no-quorum` if rebooting the node would risk the cluster's
+ * quorum. Fails with `refused` if guests lack a recent backup, or if guests were started on the node after it was
+ * emptied.
  * @param requested true if this process has already requested the reboot
  */
 export function nextUpgradeStep(

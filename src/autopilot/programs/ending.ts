@@ -16,9 +16,9 @@ export class ProgramTimeout {
   #timer: NodeJS.Timeout
 
   /**
-   * Starts watching a child process.
-   * @param movedBytes returns how much data the program has transferred so far. If it never changes, the time limit is
-   * fixed.
+   * Starts watching a child process for stalls.
+   * @param movedBytes returns how much data the program has transferred so far. The timeout restarts whenever this
+   * number changes.
    */
   constructor(
     private readonly child: ChildProcess,

@@ -86,7 +86,7 @@ export class GuestPrograms extends Service {
     const program = asRoot(target.value, nodeCommand('runInContainer', vmid, ...words))
     const result = await programs.run(program, {mostBytes: MAX_BYTES})
     if (result.isOk() || result.error.kind !== 'unreachable') return result
-    // For a stopped container, pct exits with the code that ssh uses for a failed connection.
+    // If the container is stopped, `pct` exits with the same code that ssh uses for a failed connection.
     const status = await this.guests.status(guest).unwrapOr(undefined)
     return status === 'stopped' ? err(containerNotRunning({...guest, status})) : result
   }

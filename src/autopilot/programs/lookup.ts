@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import type {LookupFunction} from 'node:net'
 
 /**
- * Returns a DNS lookup function that avoids Node's pool of four threads. Without an internet connection, each lookup
- * would block a thread for many seconds, and checks of other hosts would fail too.
+ * Returns a DNS lookup function that does not use Node's pool of four threads. With Node's own lookup, an internet
+ * outage blocks all four threads, and health checks of local hosts fail too.
  * @param hosts the contents of `/etc/hosts`, whose names take precedence
  */
 export function lookupWith(resolver: Pick<Resolver, 'resolve4' | 'resolve6'>, hosts: string): LookupFunction {

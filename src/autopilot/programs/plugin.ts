@@ -50,8 +50,8 @@ export function secretsOf(value: unknown, isSecret = false): string[] {
 }
 
 /**
- * Stops Python from writing bytecode next to a plugin's libraries, which would invalidate the approval from `config
- * trust`.
+ * Stops Python from writing bytecode files next to a plugin's libraries. They would count as a change to the plugin,
+ * and the user would have to run `config trust` again.
  */
 const NO_CACHE = {PYTHONDONTWRITEBYTECODE: '1'}
 const MAX_BYTES = 2 ** 20

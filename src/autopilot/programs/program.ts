@@ -43,8 +43,8 @@ export interface Program {
   /** Working directory. Only for local programs. */
   readonly cwd?: string
   /**
-   * Stops the program if it waits this long for a server, in ms. Printing output does not count as progress. Only for
-   * local programs.
+   * Time in ms after which a program that is stuck waiting for a server is stopped. Printing output does not count as
+   * progress. Only for local programs.
    */
   readonly stallMs?: number
   /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
@@ -81,11 +81,14 @@ export interface Ended {
 const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 const MAX_STDERR_LENGTH = 4096
 const SSH_FAILED = 255
-/** The exit code and message prefix with which the forced command of a deployed SSH key refuses a request. */
+/**
+ * The exit code and message prefix that mean a node has refused a command. The autopilot's SSH key is restricted to a
+ * forced command, which allows only certain requests.
+ */
 export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
 /**
- * Matches the error of a node that missed a deployment. Nodes share `authorized_keys`, so it has the key but not the
- * key's forced command.
+ * Matches the error from a node that lacks the script behind the autopilot's restricted SSH key. All nodes share
+ * `authorized_keys`, so a node that was offline during `deploy` has the key but not the script.
  */
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
@@ -142,7 +145,7 @@ export class Programs {
     private readonly isLimited = false,
     /** The default time limit for programs (`program_timeout`), used unless `within` sets another. */
     private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
-    /** The time limit from `within`, which is also enforced on remote hosts. */
+    /** The time limit set by the `within` method, which is also enforced on remote hosts. */
     private readonly limitMs?: number,
     /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
@@ -227,8 +230,8 @@ export class Programs {
     const {isLimited, limitMs, signal} = this
     const [file, words] =
       host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
-    // Mark local programs so that their descendants can be killed. Do not mark ssh, whose master connection other
-    // programs may share.
+    // Give local programs a unique environment variable, so that their descendants can be found and killed. Skip ssh,
+    // whose master connection other programs may share.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
@@ -262,8 +265,8 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // Count progress from two sources: the transfer's meters work on every system, and the process counters also work
-    // outside a transfer.
+    // Detect progress in two ways. The progress meters of a backup or restore work on every system. The process's own
+    // byte counters also work when no meter is running.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)

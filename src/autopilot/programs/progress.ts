@@ -4,7 +4,10 @@ import type {Chunks} from './streams.js'
 
 /** One pass over data, such as an upload or the read-back that follows it. */
 export interface Pass {
-  /** The action to display during this pass, such as `verifying`, instead of the transfer's own. */
+  /**
+   * The action to display during this pass over the data, such as `verifying`. Default: the action of the whole
+   * transfer.
+   */
   readonly action?: string | undefined
   readonly totalBytes?: number | undefined
   /** Set if the byte counts are estimated from another count, such as a number of files. */
@@ -32,8 +35,8 @@ export interface OpenPass extends Pass {
 }
 
 /**
- * The transfer that the calling code belongs to. It is kept in async context, because the code that moves bytes is many
- * layers below the job and often shared by several services.
+ * The backup, copy or restore to which the calling code reports progress. It is kept in async context, because the code
+ * that moves bytes is many layers below the job and is often shared by several services.
  */
 const current = new AsyncLocalStorage<Transfer>()
 
@@ -41,7 +44,7 @@ const current = new AsyncLocalStorage<Transfer>()
 export class Transfer {
   static #running = 0
   /**
-   * The active passes over the data, oldest first. Each stage of a pipeline has its own pass and counts the same data.
+   * The active progress meters, oldest first. Each stage of a pipeline has its own, and they all count the same data.
    */
   readonly passes = new Set<OpenPass>()
   /** Total bytes that all passes have processed, used to detect stalls. */
@@ -49,7 +52,7 @@ export class Transfer {
   /** The action to display while no data moves, such as `loading databases`. */
   phase: string | undefined
 
-  /** Runs `work` as this transfer, so that every progress meter started inside it reports here. */
+  /** Runs `work` so that every progress meter started inside it reports to this transfer. */
   async run<T>(work: () => PromiseLike<T>): Promise<T> {
     Transfer.#running++
     try {

@@ -77,8 +77,8 @@ export class RcloneRemotes {
   }
 
   /**
-   * True if the repository may need an environment variable, that is, unless it holds credentials for another remote or
-   * provider.
+   * True if an environment variable may be passed to rclone for this repository. Only credentials for other remotes or
+   * providers are withheld.
    */
   needs(name: string): boolean {
     const remotes = [...this.#remotes].map(([remote, options]) => {

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import type {Readable} from 'node:stream'
 
 /**
- * Number of progress checks per time limit. Counting checks instead of elapsed time avoids false timeouts after the
- * machine was suspended.
+ * How often a program's progress is checked within one stall timeout. Counting checks instead of elapsed time avoids
+ * false timeouts after the machine was suspended.
  */
 export const CHECKS_PER_LIMIT = 8
 /**
@@ -34,7 +34,7 @@ export interface Usage {
 export class StallWatch {
   isStalled = false
   #checks = 0
-  /** The number of the stall check at which the program last made progress, and its resource usage then. */
+  /** When the program last made progress, counted in stall checks, and its I/O and CPU usage at that time. */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
 
@@ -58,7 +58,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // Restart the count after a long gap between retries, which means that the request succeeded in between.
+      // A long gap between two retries means that the request succeeded in between, so restart the stall timeout for
+      // it.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -79,7 +80,10 @@ export class StallWatch {
     else if (this.#checks - at >= CHECKS_PER_LIMIT) this.#stop()
   }
 
-  /** True if the program is blocked by this process: it waits for input, or for its output to be read. */
+  /**
+   * True if the child process is waiting on the autopilot, for input or for its output to be read. That does not count
+   * as a stall.
+   */
   #isWaitingForUs(): boolean {
     const {stdin, stdout} = this.child
     return (!stdin.writableEnded && !stdin.writableNeedDrain) || stdout.readableLength > 0

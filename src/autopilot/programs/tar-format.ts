@@ -60,8 +60,8 @@ export type TarPiece =
   | {readonly kind: 'contents' | 'other'; readonly bytes: Buffer}
 
 /**
- * Splits a streamed tar archive into pieces that add up to the same bytes. The `tar-stream` package cannot return the bytes of a
- * header, and it creates a stream for each entry, which dominates the cost of small files.
+ * Splits a streamed tar archive into headers, data and padding, without losing a byte. The `tar-stream` package is not
+ * used, because it hides the raw headers and is slow for many small files.
  */
 export class TarSplitter {
   /** Why the stream is not a valid tar archive. Undefined while no error was found. */
@@ -291,8 +291,8 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
   // Drop the pax `path` record, in which tar repeats a placeholder name that is long or not ASCII.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Truncate the name to a fixed length, because the length of the process ID (up to seven digits) decides how much of
-  // a long name tar cut off.
+  // Cut the sparse file's placeholder name to a fixed length. It contained tar's process ID, whose varying number of
+  // digits would otherwise change where a long name ends.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),

@@ -7,7 +7,10 @@ import {absoluteName} from './tar.js'
 export interface Subtree {
   /** Absolute path of the subtree's root in the backup. */
   readonly path: string
-  /** Hard links in the subtree whose contents are stored under a name outside of it. One link per stored name is enough. */
+  /**
+   * Hard links inside the selected folder whose data the archive stores under a name outside that folder. One link per
+   * stored name is enough.
+   */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }
 

@@ -65,7 +65,10 @@ function withoutPrefix(folder: string): string {
   return `--transform=s,^${pattern}/,./,S`
 }
 
-/** Returns a program that lists which of these files `packingProgram` would not exclude. It reads no contents. See `isListed`. */
+/**
+ * Returns a tar command that tests files against the exclude patterns, and prints those that are not excluded. It reads
+ * no contents. Pass its output to `isListed`.
+ */
 export function listingProgram(selection: Selection, files: readonly string[], root = '/'): Program {
   const options = ['--create', '--file=/dev/null', '--verbose', '--quoting-style=literal']
   const names = files.map((file) => relative(file))
@@ -113,9 +116,9 @@ export function unpackingProgram(target: string, host: Program['host']): Program
 }
 
 /**
- * Rewrites exclude patterns for tar and restic so that they match only below the backup paths. Otherwise, `cache` would
- * exclude all of /mnt/cache/app. A trailing slash selects the contents of matching folders, which neither program
- * supports natively.
+ * Rewrites exclude patterns for tar and restic so that they match only inside the backed-up folders. Otherwise, the
+ * pattern `cache` would exclude the whole folder /mnt/cache/app. A trailing slash means "the contents of this folder",
+ * which neither program supports natively.
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
   return patterns.flatMap((given) => {

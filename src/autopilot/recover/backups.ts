@@ -20,20 +20,24 @@ export interface HeldBackup {
 
 export interface FoundBackups {
   readonly newest: Backup
-  /** The oldest earlier backup that an open finding holds. */
+  /**
+   * The oldest backup that is kept because of an unacknowledged alert about lost data. It may have data that the newest
+   * backup lacks.
+   */
   readonly held?: HeldBackup | undefined
 }
 
 interface Search {
   /** True to ignore the primary destination, as if it were lost. */
   readonly skipsPrimary?: boolean
-  /** The VMID of a guest according to the signed bundle. */
+  /** The guest's VMID according to the signed recovery bundle. */
   readonly vmid: number | undefined
 }
 
 /**
- * Finds the newest good backup at any destination that answers. Fails with `not-found`, or with `refused` if only unsigned
- * ones are left: a forged guest could run a hook as root on its node.
+ * Finds the newest good backup at any reachable destination. Fails with `not-found` if there is none. Fails with
+ * `refused` if only unsigned backups are left, because a forged guest backup could run a hook script as root on the
+ * node.
  */
 export function findBackups(
   autopilot: Autopilot,
@@ -41,8 +45,8 @@ export function findBackups(
   {skipsPrimary = false, vmid}: Search,
 ): Async<FoundBackups> {
   const {catalog, installation, settings, timing} = autopilot
-  // Accept unsigned backups if there is no signing key, which the user has agreed to, or on a Proxmox storage, which
-  // has no signatures.
+  // Unsigned backups are accepted in two cases: the user has agreed to recover without a signing key, or the backup is
+  // on a Proxmox storage, which stores no signatures.
   const hasKey = fs.existsSync(installation.keyFile ?? '')
   const unsigned = new Set<Backup>()
   const find = async (): Promise<Result<FoundBackups, Failure>> => {
@@ -64,8 +68,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // Read the findings from the receipt too, because the catalog does not import them from the backups of a config
-    // file that still exists.
+    // Also read the reported problems from the newest backup's own metadata. They are not imported into the database if
+    // the backup was made with another config file that still exists.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),
@@ -83,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if a backup has another VMID than the service's guest. Any user who may back up a guest can write the note that
- * names a service, but cannot choose the VMID.
+ * True if a backup's VMID shows that it is not of this service's guest. The VMID is checked because anyone who may back
+ * up a guest can put any service name in the backup's notes.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (

@@ -20,23 +20,23 @@ import {pathProbe, readTarget} from './cluster/target.js'
 import type {ClusterPlan, NameMapping, SavedGuest} from './cluster/types.js'
 
 export interface ClusterRequest {
-  /** The files of the cluster export by relative path. Empty if the bundle has none. */
+  /** The files of the exported cluster configuration, by relative path. Empty if the recovery bundle has none. */
   readonly exportFiles: ReadonlyMap<string, string>
-  /** The guests to restore, after `--only`. */
+  /** The guests to restore, filtered by the `--only` flag. */
   readonly guests: readonly SavedGuest[]
   /** The values of `--map`. */
   readonly map: readonly string[]
   /**
-   * SSH access to the nodes, for checking folders and devices and restoring root-only settings. Without it, guests that
-   * need those are blocked or lose them.
+   * SSH access to the nodes, used to check folders and devices and to restore settings that need root. Without it, such
+   * guests are not restored, or are restored without those settings.
    */
   readonly ssh?: NodeShell
 }
 
 /**
- * Plans the cluster side of a recovery, with GET requests only. Plan again after `before` is applied: only then is it
- * known whether a network storage answers, and how much free space it has. Fails with `usage` for a wrong `--map`, with
- * `check-failed` for a malformed export, and like `readTarget`.
+ * Plans how to restore the cluster's settings and guests. Changes nothing. Call it again after the plan's `before`
+ * settings were applied, because only then can newly added network storages be checked.
+ * Fails with `usage` for a wrong `--map`, with `check-failed` for a malformed export, and like `readTarget`.
  */
 export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<ClusterPlan, Failure> {
   const {ssh} = request
@@ -49,7 +49,8 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // `--map` may also point to an old name, if the recovery recreates that storage or bridge.
+      // The new name in `--map` may also be a storage or bridge from the old cluster, because the recovery may recreate
+      // it.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

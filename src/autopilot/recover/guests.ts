@@ -22,8 +22,8 @@ interface Wanted {
 }
 
 /**
- * Plans the cluster and the guests among these services, and blocks the guests that neither the login nor SSH can
- * restore. Fails like `planCluster`, or if the cluster cannot be reached.
+ * Plans the recovery of the cluster and of the guests among these services. Guests that cannot be restored through the
+ * API or over SSH are marked as blocked. Fails like `planCluster`, or if the cluster cannot be reached.
  */
 export function planWithGuests(
   autopilot: Autopilot,
@@ -53,7 +53,7 @@ export function planWithGuests(
         continue
       }
 
-      // Check existing guests too, because a drill pretends that they are gone.
+      // Also check that existing guests could be restored, because a recovery rehearsal pretends that they are gone.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
@@ -84,9 +84,9 @@ interface Placing {
 }
 
 /**
- * Plans a guest again if the configuration in its archive differs from the bundle, which describes only the newest
- * backup at the primary destination. Fails with `refused` if the guest cannot be restored.
- * @param notes receives the notes that the first plan could not know about
+ * Plans a guest's restore again if the configuration in its backup differs from the one in the recovery bundle. That
+ * can happen because the bundle describes only the newest backup. Fails with `refused` if the guest cannot be restored.
+ * @param notes receives any new notes for the user
  */
 export function placeArchivedGuest(placing: Placing, savedConfig: string, notes: Note[]): Async<Recovery> {
   const {autopilot, bundle, plan, planned} = placing
@@ -126,7 +126,10 @@ export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle):
     })
 }
 
-/** Returns why a guest's copy cannot be sent to its node. A copy outside of the Proxmox storages needs SSH for that. */
+/**
+ * Returns why a guest's backup cannot be uploaded to its node, if it cannot. A backup that is stored outside the
+ * Proxmox storages has to be uploaded over SSH.
+ */
 async function transferObstacle(
   pve: Pve,
   node: string,

@@ -10,13 +10,19 @@ import {isWithin, query} from '../programs/paths.js'
 import type {BundledGuest} from '../recovery/bundle.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
-/** Prints the host name, and then each path that has data. A new filesystem has `lost+found`, and counts as empty. */
+/**
+ * Shell script that prints the host name, and then each given path that contains data. A folder with only `lost+found`
+ * counts as empty.
+ */
 const SURVEY = `printf '%s\\0' "$(uname -n)"
 for path; do
   if [ -f "$path" ] || { [ -d "$path" ] && ls -A -- "$path" 2>&1 | grep -qvx 'lost+found'; }; then printf '%s\\0' "$path"; fi
 done`
 
-/** Prints the entries of each folder. A folder that cannot be listed gets a placeholder, so that it does not count as empty. */
+/**
+ * Shell script that prints the entries of each given folder. For an unreadable folder, it prints a dummy entry, so that
+ * the folder does not count as empty.
+ */
 const ENTRIES = `for folder; do
   if [ -e "$folder" ] && ! { [ -d "$folder" ] && [ -r "$folder" ] && [ -x "$folder" ]; }; then printf '%s\\0' "$folder/*"; fi
   for entry in "\${folder%/}"/* "\${folder%/}"/.[!.]* "\${folder%/}"/..?*; do
@@ -39,7 +45,7 @@ export interface HostSurvey {
   readonly conflict?: string
 }
 
-/** Returns the paths on its host that a restore of a service writes to. */
+/** Returns the paths that restoring a service writes to on the service's host. */
 export function writtenPaths(service: ServiceSettings, backup: Backup | undefined): string[] {
   const stored = (backup?.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   const paths = new Set([...service.paths, ...stored, ...(service.compose === undefined ? [] : [service.compose])])
@@ -48,8 +54,9 @@ export function writtenPaths(service: ServiceSettings, backup: Backup | undefine
 }
 
 /**
- * Finds the data that a restore in place would replace. Fails with `unreachable` if the host is offline.
- * @param own paths that the recovery has written for other services, which may share a folder with this one
+ * Checks whether an in-place restore would overwrite existing data on a service's host. Fails with `unreachable` if the
+ * host is offline.
+ * @param own paths that this recovery has already restored for other services, which do not count as existing data
  */
 export function surveyHost(
   autopilot: Autopilot,
@@ -59,7 +66,8 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // The parent folders of the recovery's own paths are not empty, but must contain nothing else.
+  // A folder is not empty if this recovery has already restored another service into it. Check that it contains nothing
+  // else.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
@@ -79,8 +87,8 @@ export function surveyHost(
 }
 
 /**
- * True if a restore would overwrite an existing guest. The driver is asked, because a guest's data need not be at any
- * path.
+ * True if a restore would overwrite an existing guest. This asks the hypervisor's driver, because a guest can exist
+ * without having files at a known path.
  */
 function replacesGuest(
   autopilot: Autopilot,
@@ -91,7 +99,7 @@ function replacesGuest(
   const source = autopilot.drivers.source(service)
   if (!source.capabilities.asNewGuest) return okAsync(false)
   const open = () => openBackup(autopilot, service, backup)
-  // Guests may share a file such as a base image, which the recovery has already written for one of them.
+  // Ignore files that this recovery has already restored for another guest, such as a shared base image.
   const components = backup.components?.filter(({name}) => !own.some((written) => isWithin(name, written)))
   const remaining = components === undefined ? backup : {...backup, components}
   const plan = source.planRestore({backup: remaining, open, inPlace: true, isNamed: true, isResumed: false})

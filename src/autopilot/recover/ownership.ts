@@ -8,17 +8,17 @@ import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
 
-/**
- * How long restored data counts as unused, so that the recovery may still replace it. After that, it may have new
- * contents.
- */
+/** For this long after restoring data, a recovery assumes that nobody has changed it, and may overwrite it again. */
 const UNUSED_MS = 3_600_000
 
 /** One command that plans, continues or retries a recovery. */
 export interface RecoveryAttempt {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
-  /** When the command began, in ms since 1970. Restored data counts as unused for as long as the command runs. */
+  /**
+   * When the command began, in ms since 1970. Data restored after this time is assumed to be unchanged, however long
+   * the command runs.
+   */
   readonly since: number
 }
 
@@ -30,16 +30,17 @@ export interface RecoveredHost {
 }
 
 /**
- * True if data that was restored at this time (ms since 1970) still counts as unused, so that the recovery may replace
- * it.
+ * True if data restored at the given time (ms since 1970) is recent enough to assume that nobody has changed it, so
+ * that the recovery may overwrite it.
  */
 export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: number | undefined): boolean {
   return time !== undefined && since - time < UNUSED_MS
 }
 
 /**
- * Returns the restored guest in which a service runs. The guest is handed back to the user when a recovery ends without leaving
- * that service to be retried, and at the latest an hour after it could first be used.
+ * Returns the restored guest in which a service runs, and whether the recovery may still overwrite the service's files
+ * in it. That is no longer allowed an hour after the guest became usable, or once a recovery has finished and does not
+ * need to retry the service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,
@@ -63,7 +64,8 @@ export function recoveredHost(
 }
 
 /**
- * Records the first start of a restored guest. It may have stayed stopped for hours while other guests were restored.
+ * Records when a restored guest is first started, because its data can change only from then on. It may have stayed
+ * stopped for hours while other guests were restored.
  */
 export async function recordFirstStart(
   {state, timing}: Autopilot,

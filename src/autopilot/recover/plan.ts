@@ -25,9 +25,15 @@ export interface Planning {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   readonly request: RecoveryRequest
-  /** Plan as if the guests and the files were gone, and the primary destination too if the bundle is from a copy. */
+  /**
+   * Plans a rehearsal, as if all guests and files were lost. If the recovery bundle was read from a copy destination,
+   * the primary destination counts as lost too.
+   */
   readonly isRehearsal?: boolean
-  /** Asks whether to restore a held backup instead of the newest one. Default: no. */
+  /**
+   * Asks the user whether to restore the backup from before a reported data loss instead of the newest one. Default:
+   * no.
+   */
   readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
 }
 
@@ -85,8 +91,8 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
 }
 
 /**
- * Selects the services to recover. The container of a deployed autopilot is skipped, because restoring it would make
- * every job run twice.
+ * Selects the services to recover. The container that the old autopilot ran in is skipped, because with two autopilots
+ * every job would run twice.
  */
 function selectServices(
   settings: AutopilotSettings,
@@ -135,7 +141,8 @@ async function chooseFor(
     })
   }
 
-  // The recovery works with a copy of the config file, so backups made with the original file do not count as foreign.
+  // Do not warn that a backup was made with another config file. That is expected, because the recovery works with a
+  // copy of the original file.
   const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
     (doubt) => !doubt.endsWith(OTHER_FILE),
   )
@@ -178,7 +185,8 @@ function planGuest(
     guest,
     ...defined({backup: found.unwrapOr(undefined)}),
   } as const
-  // A guest that is half restored exists, but may not be recognizable yet.
+  // Continue an interrupted restore even if the guest with its VMID is not recognized, because a half-restored guest
+  // has no usable configuration yet.
   const isInterrupted = restoreRun !== undefined && autopilot.state.step(restoreRun, name)?.outcome !== 'ok'
   if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) return {...planned, restoreRun}
   if (placed.state === 'exists' && request.before !== undefined) {
@@ -210,7 +218,7 @@ async function planFiles(
   const waitsForOthers =
     drivers.source(service).capabilities.startsService === true && dependsOn(settings, name).length > 0
   const timed: PlannedService = survey.isErr() || waitsForOthers ? {...planned, isLate: true} : planned
-  // The data of a completed restore may have been lost again since.
+  // If an earlier recovery restored this service but its folders are empty again, restore it again.
   const isLostAgain = survey.isOk() && survey.value.conflict === undefined
   if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok'))
     return {...timed, restoreRun}
@@ -218,7 +226,7 @@ async function planFiles(
   const {conflict, hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
   if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
-  // After a break-in, an existing guest is not trusted.
+  // Keep an existing guest instead of restoring it, except after a break-in, when it cannot be trusted.
   if (planning.request.before === undefined && (await hasIntactGuest(autopilot, service, backup)))
     return {...planned, action: 'keep'}
   return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
@@ -236,9 +244,10 @@ function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn
 }
 
 /**
- * Sorts services for the recovery. Dependencies come first. Services that can be restored early come before the others,
- * because one of them may be their host. Older backups come before newer ones, so that a folder that two services share
- * ends up with the newer files.
+ * Sorts services for the recovery by these rules, in order:
+ * 1. Dependencies come first.
+ * 2. Services that must wait for a host come last, because that host may be one of the other services.
+ * 3. Older backups come first, so that a folder shared by two services ends up with the newer files.
  */
 function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {
   const needs = dependencies(settings)

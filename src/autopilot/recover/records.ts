@@ -8,8 +8,8 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
 }
 
 /**
- * Returns the recorded plan, updated with the guest placements that were made once the storages and bridges were
- * restored.
+ * Returns the recorded recovery plan. If the guests were planned again after the storages and bridges were restored,
+ * that newer result is merged in.
  */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const plan = recordedPlan(state, run)!
@@ -25,13 +25,13 @@ export function resultOf(state: AutopilotState, run: string, step: string): Step
   return state.step(run, step)?.result ?? {}
 }
 
-/** Returns the latest recovery, unless it has ended. */
+/** Returns the run ID of the latest unfinished recovery, if there is one. */
 export function unfinishedRecovery(state: AutopilotState): string | undefined {
   const runs = state.stepsOf(STEPS.plan, RECENT_STEPS, ['recover']).flatMap(({run}) => state.runs(1, run))
   return runs.find(({endedAt}) => endedAt === undefined)?.id
 }
 
-/** Returns the flags that continue a recovery. */
+/** Returns the command-line flags with which the user can resume a recovery. */
 export function recoveryArguments(state: AutopilotState, run: string): string[] {
   const {before, fingerprints = [], map, only, source, trusted = []} = recordedPlan(state, run)!.request
   return [
@@ -44,14 +44,14 @@ export function recoveryArguments(state: AutopilotState, run: string): string[] 
   ]
 }
 
-/** Returns the steps in which recoveries have worked on the restore of a service, newest first. */
+/** Returns the recorded restore steps of a service from all recoveries, newest first. */
 export function restoreSteps(state: AutopilotState, service: string): ServiceStep[] {
   return state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
 }
 
 /**
- * Returns the result of the last successful restore step, if it kept a service's files as they were restored inside its
- * guest.
+ * If a service's files came back as part of its guest's backup, so that they needed no restore of their own, returns
+ * the result of that recovery step.
  */
 export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
@@ -59,15 +59,18 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * True if the last recovery that restored a service used the same `--before`. A recovery with another value may have
- * restored forged data.
+ * True if the last recovery that restored a service used the same `--before` time. A recovery with a different time may
+ * have restored a backup forged by an intruder.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)
   return step === undefined || recordedPlan(state, step.run)?.request.before === before
 }
 
-/** Returns the restore of a service that a recovery has completed, or has started and can continue. */
+/**
+ * Returns the run ID of a restore of this service that an earlier recovery has completed, or has started and can
+ * continue.
+ */
 export function earlierRestore(state: AutopilotState, service: string): string | undefined {
   const steps = restoreSteps(state, service)
   const [run] = steps.flatMap(({result}) => (result as StepResult | undefined)?.restoreRun ?? [])

@@ -7,8 +7,11 @@ import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
 export interface ServiceReport {
   readonly service: string
   /**
-   * The outcome for the service. `unchecked`: restored, but stopped as before or without a health check. `unhealthy`:
-   * restored, but not working. `failed`: not restored. `open`: the recovery was interrupted first.
+   * The outcome of the recovery for the service.
+   * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
+   * - `unhealthy`: restored, but not working.
+   * - `failed`: not restored.
+   * - `open`: the recovery was interrupted before finishing this service.
    */
   readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
   readonly vmid?: number
@@ -23,7 +26,7 @@ export interface RecoveryReport {
   /** True if every selected service was restored, none is known to be unhealthy, and every other step has succeeded. */
   readonly ok: boolean
   readonly services: readonly ServiceReport[]
-  /** The steps for the cluster settings and for the autopilot. */
+  /** The recovery steps that restore the cluster settings and install the autopilot's config file. */
   readonly steps: readonly {
     readonly step: string
     readonly status: 'failed' | 'ok' | 'open'

@@ -36,9 +36,9 @@ export interface ServiceWork extends RecoveryAttempt {
 }
 
 /**
- * Restores a service in a run of its own, or continues that run. A finished restore is never repeated. Fails with
- * `refused` if the plan blocks the service or its host has other data, like `findBackups`, or with the failure of the
- * restore.
+ * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
+ * Fails with `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the
+ * failures of `findBackups` and of the restore.
  */
 export function restoreService(work: ServiceWork): Async<StepResult> {
   const {autopilot, planned, run, service} = work
@@ -69,8 +69,9 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if the host has data that the recovery did not write. Returns a result if the restored guest
- * already contains newer data than the backup.
+ * Checks that restoring a service would not overwrite data on its host that the recovery did not write. Fails with
+ * `refused` otherwise. Returns a step result if no restore is needed, for example because the restored guest already
+ * contains newer files.
  * @param hasBegun true if an earlier attempt may have written the data that is there
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
@@ -102,8 +103,8 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
 }
 
 /**
- * Returns the restores that this run has done for other services on the same host. Those of earlier runs may have new
- * data by now.
+ * Returns the other services on the same host that this run has restored. Services restored by earlier runs are left
+ * out, because their data may have changed since.
  */
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
@@ -118,8 +119,8 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
 }
 
 /**
- * Returns a note for each service whose files were overwritten by an older backup. `depends_on` can force that order
- * for a shared folder.
+ * Returns a note for each service whose files were overwritten by another service's older backup. That can happen if
+ * they share a folder and the `depends_on` setting dictates the restore order.
  */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
@@ -186,7 +187,7 @@ async function restoreFrom(
   return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
 }
 
-/** The fields that the sources add to their results. */
+/** The extra fields that the different service types add to a restore result. */
 interface RestoredService extends RestoreResult {
   readonly time?: string
   readonly source?: {readonly time: string}

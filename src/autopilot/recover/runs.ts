@@ -35,13 +35,16 @@ interface Target {
   readonly name: string
 }
 
-/** Runs that rebuild a homelab. Every step can be repeated, and a failed step does not stop the others. */
+/**
+ * Performs the runs that rebuild a homelab after a disaster. Every step can be repeated, and a failed step does not
+ * stop the others.
+ */
 export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   protected readonly kind = 'recover'
 
   /**
-   * Records a plan and returns its run. An unfinished recovery is abandoned, because the new plan takes over its
-   * restores.
+   * Records a recovery plan and returns its run ID. Any unfinished earlier recovery is closed, because the new plan
+   * continues its restores.
    */
   record(plan: RecoveryPlan): string {
     const {state} = this.autopilot
@@ -70,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Only an interruption leaves a step open, because later steps depend on each outcome. A new plan retries the failed
-   * steps.
+   * Records every error except an interruption as a final failure, because later recovery steps need a definite
+   * outcome. Running the recovery again retries the failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'
@@ -106,8 +109,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
 }
 
 /**
- * Blocks copies to folders whose disks are not mounted yet. The primary destination is not blocked, so that backups
- * never stop.
+ * After a recovery, blocks copies to folders whose disks are not mounted yet, so that they do not fill the system disk.
+ * The primary destination is never blocked, so that backups continue.
  */
 async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   const notes: Note[] = []
@@ -160,7 +163,8 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
 
     const unadded = yield* addStorages(yield* await autopilot.cluster(), bundle, proposed)
     const applied = yield* apply((yield* replan()).before)
-    // Plan the guests again, because only now is it known which storages answer and which files they have.
+    // Plan the guests again now that the storages are restored, because only now can their availability and contents be
+    // checked.
     const {guests, manual, mapping} = yield* replan()
     return ok<StepResult>({...applied, guests, mapping, manual: [...unadded, ...applied.manual, ...manual]})
   })

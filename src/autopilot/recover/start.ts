@@ -15,7 +15,7 @@ import {resultOf} from './records.js'
 import type {ServiceWork} from './restore.js'
 import {restoreStep, type StepResult} from './types.js'
 
-/** How long a service may need to start, and again to pass its health checks. */
+/** How long a service may take to start. It then gets the same time again to pass its health checks. */
 const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
@@ -44,8 +44,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if a dependency was not restored. A service that starts without that data may delete its own
- * records of it.
+ * Fails with `refused` if a service depends on another one that was not restored. If the service started and found that
+ * data missing, it might delete its own references to it.
  */
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
@@ -61,15 +61,18 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
 }
 
 /**
- * True if a guest of another hypervisor should be started. It is restored stopped, and the bundle does not say whether
- * it ran, but its health checks expect it to.
+ * True if a restored non-Proxmox guest should be started. The recovery bundle does not record whether it was running,
+ * so it is started if it has health checks.
  */
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
   return autopilot.drivers.source(service).capabilities.asNewGuest && checks !== undefined && isChecked(checks)
 }
 
-/** A guest whose host was offline during planning turns out to exist only in its restore step. */
+/**
+ * True if the recovery left an existing guest unchanged. If the guest's host was offline during planning, that is
+ * recorded only in its restore step.
+ */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
   return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true
 }
@@ -81,7 +84,8 @@ function startGuest({autopilot, planned, service}: ServiceWork): Async<void> {
     await recordFirstStart(autopilot, pve, service, guest)
     const options = autopilot.installation.waitOptions(STARTUP_MS)
     const started = await pve.service(PowerService).power('start', guest, {}, options)
-    // An interrupted attempt or the HA manager may have started the guest at the same time.
+    // Ignore a failed start if the guest is running anyway. An interrupted attempt or the HA manager may have started
+    // it at the same time.
     if (started.isErr() && (yield* pve.repository(GuestRepository).status(guest)) !== 'running') yield* started
     return ok()
   })
@@ -101,7 +105,8 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   const {settings, signal, timing} = autopilot
   const checks = settings.monitoring.services.find(({name}) => name === planned.name)
   if (checks === undefined || !isChecked(checks)) return ok({message: 'it has no health check'})
-  // The monitor reads the cluster's list of guests, which shows a start up to ten seconds late.
+  // Ask for the guest's status directly. Monitoring uses the cluster's list of guests, which shows a start up to ten
+  // seconds late.
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
@@ -110,7 +115,8 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`)
-  // Wait for the health checks only after a restore. A guest that was left unchanged has not just been started.
+  // Give the health checks time to pass only after a restore. A guest that was left unchanged is not booting, so it is
+  // checked only once.
   const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
 }

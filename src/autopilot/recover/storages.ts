@@ -10,12 +10,15 @@ import {distinct} from './cluster/mapping.js'
 import {readSaved, settingsOf} from './cluster/saved.js'
 import type {NameMapping, Note} from './cluster/types.js'
 
-/** Proxmox VE sets `shared` itself for a storage on a server, and rejects it in a request. */
+/**
+ * Storage options that are not copied to the new cluster as they are. For example, Proxmox VE sets `shared` itself for
+ * network storages, and rejects it in a request.
+ */
 const UNPORTABLE: ReadonlySet<string> = new Set(['disable', 'nodes', 'shared', 'type'])
 
 /**
- * Returns the backup storages in the bundle that the cluster does not have yet. Their backups cannot be listed until
- * they are added. Fails with the failure of the storage request.
+ * Returns the backup storages that are in the recovery bundle but not yet in the new cluster. Their backups cannot be
+ * listed until they are added. Fails if the cluster's storages cannot be listed.
  */
 export function missingStorages(pve: Pve, {storages}: Bundle): Async<BackupStorage[]> {
   return pve
@@ -41,8 +44,8 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapp
           ...(password !== undefined && {password: new Secret(password)}),
           ...(encryptionKey !== undefined && {'encryption-key': new Secret(encryptionKey)}),
         })
-      // Retry without the exported options if the new Proxmox VE release rejects one, so that the backups stay
-      // reachable. The report names the difference.
+      // If the new Proxmox VE release rejects one of the storage's old options, add it without them, so that its
+      // backups can be reached. The recovery report lists the difference.
       const added = await add(exportedOptions(settings)).orElse(() => add({}))
       if (added.isErr()) notes.push({subject: `storage ${storage}`, message: added.error.message})
     }
@@ -51,15 +54,18 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapp
   })
 }
 
-/** Returns the `nodes` limit of a storage with the names of the new cluster; empty if it had none. */
+/**
+ * Translates a storage's `nodes` option to the node names of the new cluster. Empty if the storage was not limited to
+ * certain nodes.
+ */
 function newNodes(settings: Settings | undefined, mapping: readonly NameMapping[]): string {
   const renamed = (name: string): string => mapping.find(({from, kind}) => kind === 'node' && from === name)?.to ?? name
   return distinct(splitList(settings?.['nodes']).map((name) => renamed(name))).join(',')
 }
 
 /**
- * Returns all exported options of a storage. It must be created with them, because a recovery never changes an existing
- * storage.
+ * Returns the saved options of a storage. They must be set when the storage is created, because a recovery never
+ * changes an existing storage.
  */
 function exportedOptions(settings: Settings = {}): Record<string, string> {
   const usable = Object.entries(settings).filter(([key, value]) => !UNPORTABLE.has(key) && !isMasked(value))

@@ -1,12 +1,12 @@
 import type {Backup} from '../catalog/selection.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 
-/** The flags of a recovery. The same flags continue an interrupted run. */
+/** The command-line flags of a recovery. Running it again with the same flags resumes an interrupted recovery. */
 export interface RecoveryRequest {
   readonly source: {readonly kit: string} | {readonly from: string}
   readonly map: readonly string[]
   readonly only: readonly string[]
-  /** The time before a break-in, in ISO 8601. */
+  /** After a break-in, only backups made before this time are restored. In ISO 8601. */
   readonly before?: string
   readonly fingerprints?: readonly string[]
   readonly trusted?: readonly string[]
@@ -16,13 +16,19 @@ export interface PlannedService {
   readonly name: string
   /** The kind of service. `system` is the configuration of a host, which is restored to a folder and never applied. */
   readonly kind: 'files' | 'guest' | 'system'
-  /** `keep`: the guest exists, and no recovery on this machine has restored it. `blocked`: see `reason`. */
+  /**
+   * What the recovery does with the service. `keep`: leave an existing guest unchanged. `blocked`: it cannot be
+   * restored, and `reason` says why.
+   */
   readonly action: 'blocked' | 'keep' | 'restore'
   readonly reason?: Note
   /** The backup to restore. Absent if there is none, or if it is on a storage that the recovery has to add first. */
   readonly backup?: Backup
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
-  /** Set for files that are restored once the guests run, because their host or a dependency may be a guest. */
+  /**
+   * Set if the service's files must be restored after the guests have started, because its host or a dependency may be
+   * one of those guests.
+   */
   readonly isLate?: true
   /** The restore that an earlier recovery has started or completed. It is continued instead of repeated. */
   readonly restoreRun?: string
@@ -32,7 +38,9 @@ export interface PlannedService {
 export interface RecoveryPlan {
   readonly request: RecoveryRequest
   readonly bundle: {readonly time: string; readonly destination: string}
-  /** False for an installation without Proxmox VE, and if `--only` names no guest. */
+  /**
+   * Whether the recovery involves a Proxmox VE cluster. False if there is none, or if the `--only` flag names no guest.
+   */
   readonly hasCluster: boolean
   /** The services, in the order in which they are started. */
   readonly services: readonly PlannedService[]
@@ -46,7 +54,7 @@ export interface RecoveryPlan {
 
 /** The recorded result of a step. */
 export interface StepResult {
-  /** A summary for `autopilot runs`. */
+  /** A summary of the step, shown by the `autopilot runs` command. */
   readonly message?: string
   readonly hint?: string
   readonly manual?: readonly Note[]
@@ -55,11 +63,11 @@ export interface StepResult {
   readonly mapping?: readonly NameMapping[]
   /** The run that restores the service. It is recorded before that run changes anything. */
   readonly restoreRun?: string
-  /** Set if the guest already existed, so the recovery neither restored nor starts it. */
+  /** Set if the guest already existed, so that the recovery does not restore or start it. */
   readonly isKept?: true
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number
-  /** The config file, if it was installed with all of its files. */
+  /** Path of the installed config file. Set only if the files that it refers to were installed too. */
   readonly installedFile?: string
   /** Set if the service was started and its health checks passed. */
   readonly isHealthy?: true

@@ -15,7 +15,7 @@ const MAX_BYTES = 16_384
 /** The environment variables for restic. */
 export interface Variables {
   readonly variables?: Readonly<Record<string, string>>
-  /** The contents of the files that variables name, such as a certificate, by the name of the variable. */
+  /** The contents of the files that environment variables point to, such as a certificate, by variable name. */
   readonly files?: Readonly<Record<string, string>>
 }
 
@@ -26,7 +26,10 @@ export interface Access extends Variables {
   readonly password?: string
 }
 
-/** Returns the address and login of a destination, without a generated password. Fails if a secret cannot be read. */
+/**
+ * Returns the address and credentials of a destination. An auto-generated password is left out, because it is stored
+ * with the repository. Fails if a secret cannot be read.
+ */
 export function accessTo(autopilot: Autopilot, destination: DestinationSettings): Async<Access> {
   return safeTry(async function* () {
     const {backup} = destination
@@ -42,7 +45,10 @@ export function accessTo(autopilot: Autopilot, destination: DestinationSettings)
   })
 }
 
-/** Returns the variables of a repository for another machine. rclone's config file keeps only the remotes that it needs. */
+/**
+ * Returns a repository's environment variables in a form that works on another machine, with small files included by
+ * content. rclone's config file is reduced to the remotes that the repository needs.
+ */
 export function portableVariables(repository: string, login: Login): Variables {
   const portable = withFiles(login)
   const config = portable.files?.['RCLONE_CONFIG']
@@ -65,7 +71,10 @@ function withFiles(login: Login): Variables {
   }
 }
 
-/** Returns an environment file at a relative path, and next to it the files that its variables name. */
+/**
+ * Returns the files to write so that another machine gets these environment variables: an environment file, and next to
+ * it the files that the variables point to.
+ */
 export function environmentFiles(
   file: string,
   {files = {}, variables = {}}: Variables,
@@ -78,7 +87,10 @@ export function environmentFiles(
   ]
 }
 
-/** Quotes a value for an environment file, which has three kinds of quotes and no escapes. */
+/**
+ * Quotes a value for an environment file. That format has no escapes, so this picks a quote character that does not
+ * occur in the value.
+ */
 function quoted(value: string): string {
   const quote = ["'", '`', '"'].find((candidate) => !value.includes(candidate)) ?? ''
   return `${quote}${value}${quote}`

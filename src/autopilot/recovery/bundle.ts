@@ -1,11 +1,11 @@
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 
-/** A guest whose backups belong to the installation. */
+/** A guest that this installation backs up, as recorded in the recovery bundle. */
 export interface BundledGuest {
   readonly service: string
   readonly vmid: number
   readonly type: 'lxc' | 'qemu'
-  /** The node that the guest was on. Empty if the bundle was made from a recovery kit alone. */
+  /** The node that the guest was on. Empty if only the printed recovery kit was available, which does not record it. */
   readonly node: string
   readonly wasRunning: boolean
   /**
@@ -14,7 +14,9 @@ export interface BundledGuest {
   readonly savedConfig: string
 }
 
-/** A Proxmox storage on a server, with the secrets that only the lost nodes had. */
+/**
+ * A Proxmox network storage that holds backups, with the password and key that are otherwise stored only on the nodes.
+ */
 export interface BackupStorage {
   readonly storage: string
   readonly type: string
@@ -23,7 +25,7 @@ export interface BackupStorage {
   readonly password?: string
   /** The contents of the key file of a Proxmox Backup Server storage. */
   readonly encryptionKey?: string
-  /** The command that adds the storage. It is set once the bundle was opened. */
+  /** The command that adds the storage to a new cluster. Set only after the recovery bundle was read. */
   readonly command?: string
 }
 
@@ -38,20 +40,28 @@ export interface NodeFile {
  * it.
  */
 export interface Bundle {
-  /** When the bundle was stored, in ms since 1970. */
+  /** When the recovery bundle was stored, in ms since 1970. */
   readonly time: number
-  /** Name of the destination that the bundle was read from; `backup` for the primary one. */
+  /** Name of the destination that the recovery bundle was read from, or `backup` for the primary one. */
   readonly destination: string
-  /** The export of the cluster, by relative path. Empty for an installation without Proxmox VE. */
+  /**
+   * The files of the exported cluster configuration, by relative path. Empty for an installation without Proxmox VE.
+   */
   readonly exportFiles: ReadonlyMap<string, string>
   readonly guests: readonly BundledGuest[]
   /** The storages that a new cluster needs before it can read the backups on them. */
   readonly storages: readonly BackupStorage[]
-  /** The folder with one subfolder of saved system files per node. Absent if the bundle has none. */
+  /**
+   * The folder with the saved system files of the nodes, in one subfolder per node. Absent if the recovery bundle has
+   * none.
+   */
   readonly nodeFolder?: string
-  /** The items that the bundle lacks and the user has to supply, such as `the secret notifications.0.token`. */
+  /**
+   * What is missing from the recovery bundle and has to be supplied by the user, for example: `the secret
+   * notifications.0.token`.
+   */
   readonly lacks: readonly string[]
-  /** The client context of the lost cluster, without its login. */
+  /** The API endpoints and SSH settings of the lost cluster, without credentials. */
   readonly context?: {readonly endpoints: readonly string[]; readonly ssh?: SshSettings}
   /** Set if the autopilot ran in the container that `deploy` creates. */
   readonly deployment?: {readonly vmid: number; readonly node: string}

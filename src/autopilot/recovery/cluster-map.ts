@@ -30,7 +30,10 @@ interface GuestConfig {
 
 export const NO_CLUSTER: ClusterMap = {nodes: [], guests: [], storages: [], backups: new Map(), configs: new Map()}
 
-/** Reads the cluster, if the configuration uses one. Fails if its API cannot be reached. */
+/**
+ * Reads where the cluster's guests, disks and backups are. Returns an empty map if no cluster is configured. Fails if
+ * the API cannot be reached.
+ */
 export function readClusterMap(autopilot: Autopilot): Async<ClusterMap> {
   return safeTry(async function* () {
     const {monitoring, services} = autopilot.settings

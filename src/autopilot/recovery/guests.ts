@@ -12,13 +12,13 @@ import type {BundledGuest} from './bundle.js'
 
 const READS = 4
 
-/** The last known facts about a guest, with the backup that its configuration is from. */
+/** The last known facts about a guest, with the ID of the backup from which its configuration was read. */
 type CachedGuest = BundledGuest & {readonly volume?: string}
 
 /**
- * Describes the guests that are backed up. A guest that is missing or on an offline node keeps its last description, because its
- * backups are needed most then. Fails if the cluster is unreachable.
- * @param withConfigs read the configurations of new backups
+ * Describes the backed-up guests for the recovery bundle. If a guest is missing or its node is offline, its last known
+ * description is used, because that is when a recovery is most likely. Fails if the cluster is unreachable.
+ * @param withConfigs also read the guest configuration from each new backup
  */
 export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async<BundledGuest[]> {
   const {settings, signal, state} = autopilot

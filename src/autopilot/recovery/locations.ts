@@ -26,7 +26,9 @@ import type {ClusterMap} from './cluster-map.js'
 
 /** Finds out which machines and storages a service or a destination depends on. */
 export class Locations {
-  /** Caches `#onSameFilesystem` by destination name, because that reads the scans of all services. */
+  /**
+   * Caches the results of `#onSameFilesystem` by destination name, because each call reads the records of all services.
+   */
   readonly #sharing = new Map<string, readonly Location[]>()
 
   constructor(
@@ -94,8 +96,9 @@ export class Locations {
   }
 
   /**
-   * Returns the location of a copy destination. The `place` in the configuration overrides what the address implies, but never
-   * the filesystem that the last scan found: an unmounted USB disk leaves its copies on the system disk.
+   * Returns the physical location of a copy destination. The `place` setting overrides what the address implies. The
+   * filesystem on which the copies were last seen always counts too, because copies for an unmounted USB disk end up on
+   * the system disk.
    * @param implied the location that the destination's address implies
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
@@ -140,8 +143,8 @@ export class Locations {
   }
 
   /**
-   * Extends the location of a machine that is itself a guest, such as a virtual NAS, with its host and the storages of
-   * its disks.
+   * If a machine is itself a guest, such as a virtual NAS, adds its host and the storages of its disks to the things
+   * that it depends on.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
@@ -171,7 +174,7 @@ function localDevices(services: readonly ServiceSettings[]): number[] {
     try {
       return fs.statSync(folder).dev
     } catch {
-      // Ignore a source that cannot be read. The next backup reports it.
+      // Ignore a backed-up path that cannot be read. The next backup reports it.
       return []
     }
   })

@@ -14,11 +14,14 @@ const LOGINS = /(?<=\bpass(?:word2?)?=|\bsecret=)[^\s,]+|(?<=:\/\/[^\s/:@]+:)[^\
 
 export interface NodeFiles {
   readonly files: readonly NodeFile[]
-  /** One component for each node that could not be read. */
+  /** An entry for each node whose system files could not be read, with the reason. */
   readonly gaps: readonly Component[]
 }
 
-/** Reads the system files of all nodes over SSH, including their secrets. A deployed autopilot gets no corosync key. Never fails. */
+/**
+ * Reads the system files of all nodes over SSH, including their secrets. The corosync key is left out if the autopilot
+ * runs in its deployed container. Never fails.
+ */
 export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   const pve = (await autopilot.cluster()).unwrapOr(undefined)
   // Simulated nodes have no files.
@@ -51,7 +54,10 @@ export function parseNodeFiles(node: string, output: string): NodeFile[] {
   })
 }
 
-/** Removes the corosync key and the passwords in other files, for a destination that is not encrypted. */
+/**
+ * Removes the corosync key and any passwords from the nodes' system files, before they are stored at an unencrypted
+ * destination.
+ */
 export function withoutSecrets(files: readonly NodeFile[]): NodeFile[] {
   return files
     .filter(({path}) => path !== COROSYNC_KEY)

@@ -5,27 +5,34 @@ import type {Autopilot} from '../autopilot.js'
 import {destinationsOf, isEncrypted} from '../settings/target.js'
 import {accessTo, smallText} from './access.js'
 
-/** The state key of the printed kits. Earlier versions stored a digest of the passwords there. */
+/**
+ * The database key for the list of printed recovery kits. Earlier versions stored a digest of the passwords under this
+ * key.
+ */
 const PRINTED = 'recovery kit'
 
 /** The record of a printed recovery kit. It contains no secrets. */
 export interface PrintedKit {
-  /** The destination that the kit leads to. Absent if the kit contains the config itself. */
+  /**
+   * The destination whose address and credentials are printed in the recovery kit. Absent if the kit contains the
+   * config file itself.
+   */
   readonly destination?: string
   /** Set if the destination was chosen with `--destination`. */
   readonly isChosen?: true
   /**
-   * The names of the copy targets in the kit's config. Absent if the kit has no config, or is from an earlier version.
+   * The copies (such as `db@usb`) that are configured in the recovery kit's config file. Absent if the kit has no
+   * config file, or is from an earlier version.
    */
   readonly targets?: readonly string[]
   /**
-   * A separate digest for each section of the kit, so that a section that cannot be read right now does not trigger a
-   * reminder to reprint.
+   * A digest of each section of the recovery kit, used to detect that it must be reprinted. The digests are separate,
+   * so that a section that cannot be read right now can be skipped.
    */
   readonly digests: Readonly<Record<string, string>>
 }
 
-/** Returns the kits that were printed; undefined if there has never been one. */
+/** Returns the records of the printed recovery kits, or undefined if none was ever printed. */
 export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefined {
   const text = state.rootId(PRINTED)
   if (text === undefined) return undefined
@@ -34,8 +41,9 @@ export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefin
 }
 
 /**
- * Records a printed kit. It replaces the earlier kit for its destination, and a default kit replaces the earlier default kit.
- * @param keys the fingerprints of the encryption keys that it leads to, by their storage
+ * Records that a recovery kit was printed. It replaces the record of any earlier kit for the same destination. A kit
+ * printed without `--destination` also replaces the previous such kit.
+ * @param keys the fingerprints of the encryption keys that can be recovered with the kit, by storage
  */
 export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonly<Record<string, string>> = {}): void {
   const {state} = autopilot
@@ -46,7 +54,10 @@ export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonl
   for (const [storage, fingerprint] of Object.entries(keys)) state.setRootId(`${PRINTED} ${storage}`, fingerprint)
 }
 
-/** Returns the digest of a section of a kit. The hash is slow, which protects short passwords against guessing. */
+/**
+ * Returns the digest of a section of a recovery kit. It uses a slow hash, so that short passwords cannot be guessed
+ * from the digest.
+ */
 export function sectionDigest(section: unknown): string {
   // Ignore rclone's token, because rclone writes a new one to its config file every hour.
   const text = JSON.stringify(section ?? '', (_key, value: unknown) =>
@@ -56,8 +67,8 @@ export function sectionDigest(section: unknown): string {
 }
 
 /**
- * Returns the names of the destinations whose passwords cannot be recovered from any printed kit. An encrypted bundle
- * contains all passwords.
+ * Returns the names of the destinations whose passwords cannot be recovered from any printed recovery kit. A kit that
+ * opens one encrypted destination is enough, because the recovery bundle there contains all passwords.
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
@@ -74,8 +85,8 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
 }
 
 /**
- * Returns the printed kits that have the current signing key, and are certain to open their destinations with the
- * current settings.
+ * Returns the printed recovery kits that are still valid: their signing key, addresses and credentials match the
+ * current ones.
  */
 export async function currentKits(autopilot: Autopilot): Promise<PrintedKit[]> {
   const kits: PrintedKit[] = []

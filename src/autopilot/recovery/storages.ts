@@ -26,8 +26,8 @@ const OPTIONS = [
 ] as const
 
 /**
- * Returns the storages on servers that hold backups, without their secrets, and the fingerprints of their encryption
- * keys. Fails if the cluster cannot be reached.
+ * Returns the Proxmox network storages that hold backups. The result has the fingerprints of their encryption keys, but
+ * no secrets. Fails if the cluster cannot be reached.
  */
 export function backupStorages(autopilot: Autopilot): Async<ServerStorage[]> {
   return new ResultAsync(autopilot.cluster())
@@ -98,7 +98,8 @@ export function addCommand(
 const secretFile = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`
 
 /**
- * Reads a file that all nodes share. Returns an empty string if it does not exist, and undefined if it cannot be read.
+ * Reads a file in /etc/pve from any online node. Returns an empty string if it does not exist, and undefined if it
+ * cannot be read.
  */
 async function readOnNode(autopilot: Autopilot, pve: Pve, command: NodeCommand): Promise<string | undefined> {
   const ssh = new NodeSshService(pve, await autopilot.installation.ssh())

@@ -31,15 +31,18 @@ export class Survival {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Returns the outcome for each service after a loss. Fails with `not-found` if nothing depends on `lost`, and with
-   * the cluster's failure if guests cannot be located.
+   * Predicts for each service whether it or a backup would survive the loss of `lost`. Fails with `not-found` if
+   * nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
    * @param lost `home`, `this-computer`, `compromised`, or the name of a node, a host, a storage or a destination
    */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
     return this.#after(services, lost, await readClusterMap(this.autopilot))
   }
 
-  /** Returns the result for each location that can be lost. The results are `unknown` if the cluster is unreachable. */
+  /**
+   * Predicts what would survive for each machine, storage or site that could be lost. The results are `unknown` if the
+   * cluster is unreachable.
+   */
   async scenarios(services: readonly ServiceSettings[]): Promise<Scenario[]> {
     const cluster = await readClusterMap(this.autopilot)
     const unknown = ({message}: Failure): Survivor[] =>
@@ -52,7 +55,8 @@ export class Survival {
     )
     if (cluster.isErr() && services.some((service) => isInCluster(service))) return general
 
-    // All remaining locations share one list of placements, because each placement reads the catalog.
+    // Look up the locations of the services and their backups only once for all remaining scenarios, because each
+    // lookup reads the database.
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
     const unprinted = await unprintedPasswords(this.autopilot)
     const placements = services.map((service) => this.#placement(service, locations, unprinted))
@@ -107,7 +111,7 @@ export class Survival {
     })
   }
 
-  /** Returns a sentence about the assumed location of each copy destination. */
+  /** Returns a sentence for each copy destination that tells the user where it is assumed to be, physically. */
   async assumptions(): Promise<string[]> {
     const locations = await this.#locations()
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
@@ -125,7 +129,10 @@ export class Survival {
     return new Locations(this.autopilot, await this.#cluster)
   }
 
-  /** Returns where the first backup of a service will be, unless copies will protect it. */
+  /**
+   * Returns where the first backup of a service will be stored. Returns nothing if copy destinations are configured,
+   * because the backup will then be in more than one place.
+   */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
     if (copies.length > 0) return []
@@ -135,7 +142,7 @@ export class Survival {
   }
 
   /**
-   * Returns the locations of a service and its replicas.
+   * Returns the physical locations of a service and of its backups.
    * @param unprinted the destinations whose passwords may be only on this machine
    */
   #placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
@@ -163,7 +170,8 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // Every node has the encryption keys of all storages.
+      // An encryption key that is in no recovery kit exists only on the nodes. Every node has it, so losing one node
+      // loses the key only in a single-node cluster.
       if (unprintedKeys(autopilot, storages).includes(storage))
         keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
     }
@@ -192,7 +200,7 @@ function impliedLocation(backup: BackupSettings, locations: Locations): Location
   return isStorage ? locations.ofStorage(backup.storage ?? '', undefined) : locations.ofFolder(backup)
 }
 
-/** Returns the sorted names of everything that can be lost. */
+/** Returns the sorted names of the machines, storages and sites whose loss can be simulated. */
 function knownNames(placements: readonly Placement[]): string[] {
   const locations = placements.flatMap(({location, replicas}) => [
     location,
@@ -204,8 +212,8 @@ function knownNames(placements: readonly Placement[]): string[] {
 }
 
 /**
- * Returns everything that is lost together with a location: a storage with its whole server, and this machine with the
- * node that it runs as.
+ * Returns everything that is lost together with a location. Losing a storage means losing its server. If this machine
+ * is a cluster node, losing it means losing that node.
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === THIS_MACHINE) return [lost, ...ownNodes]

@@ -14,7 +14,10 @@ import {tryProject, type ProjectResult} from './project.js'
 import {recordedServices} from './recorded-services.js'
 import type {TestProof, RunningTest} from './trial.js'
 
-/** Checks the databases in a restored backup, and starts the containers of a Docker service on them. Fails with `check-failed`. */
+/**
+ * Checks the databases in a restored backup. For a Docker service, also starts its containers with the restored data.
+ * Fails with `check-failed` if the data does not work.
+ */
 export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolders, 'databases'>): Async<TestProof> {
   const {autopilot, healthChecks, service, signal, warn} = trial
   const {programs, timing: clock} = autopilot
@@ -43,8 +46,9 @@ export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolde
 }
 
 /**
- * Returns the application recorded in a backup. An older backup has no record, so the original application is used
- * instead, because Compose must not read restored files on this machine. Returns the reason if that fails too.
+ * Returns the description of the Docker containers that is stored in a backup. Older backups have none, so the live
+ * application is described instead: restored Compose files are untrusted and must not be read. Returns the reason if
+ * that fails too.
  */
 function applicationOf({autopilot: {programs}, service}: RunningTest, root: string): Async<ApplicationRecord | string> {
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {
@@ -55,7 +59,10 @@ function applicationOf({autopilot: {programs}, service}: RunningTest, root: stri
   })
 }
 
-/** Maps the recorded image IDs to those on this machine. An image that is not available is reported by the step that needs it. */
+/**
+ * Maps the Docker image IDs recorded in a backup to the images on this machine. An unavailable image is not an error
+ * here, but is reported by the step that needs it.
+ */
 async function localImages(record: ApplicationRecord | undefined, programs: Programs): Promise<Map<string, string>> {
   const images = new Map<string, string>()
   for (const {image} of record?.containers ?? []) {

@@ -21,10 +21,13 @@ import {inPhase, type TestProof, type RunningTest} from './trial.js'
 /** A restore context that records no progress, because an interrupted test starts over. */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
-/** Entry types that every destination restores. Sockets, for example, are listed but skipped. */
+/**
+ * The file types that a restore test compares. Other types, such as sockets, may be listed in a backup but are not
+ * restored.
+ */
 const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file', 'link', 'symlink'])
 
-/** Up to this size, a file is read at once, because a stream would cost far more than the read. */
+/** A file up to this size is read in a single call, because setting up a stream would take longer than reading it. */
 const SMALL_FILE_BYTES = 2 ** 16
 /** Yield to the event loop after this many files, because small files are compared synchronously. */
 const FILES_PER_TURN = 200
@@ -45,7 +48,10 @@ export function testInFolder(trial: RunningTest): Async<TestProof> {
   })
 }
 
-/** Chooses a folder with enough free space. It must be private, because tar would follow links that others put there. */
+/**
+ * Chooses a folder with enough free space for a restore test. Other users must not be able to write to it, because tar
+ * would follow links that they create there.
+ */
 function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<string, Failure> {
   const {root} = autopilot.settings.backup
   const free = freeBytes(TEMPORARY) ?? 0
@@ -60,8 +66,8 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
 function restoreAndCheck(trial: RunningTest, folder: string): Async<TestProof> {
   const {autopilot, service, stopwatch} = trial
   return safeTry(async function* () {
-    // Restore into a subfolder of a private folder. An archive can set the mode of its root, and other users must not
-    // reach restored setuid programs.
+    // Restore into a subfolder of a private folder, so that other users cannot run restored setuid programs. The
+    // subfolder's own mode is no protection, because the archive can change it.
     const folders = yield* tryFiles(`create ${folder}`, async () => {
       await removeFolder(folder, autopilot.programs)
       fs.mkdirSync(folder, {mode: 0o700})
@@ -85,11 +91,11 @@ function restoreAndCompare({autopilot, backup, open, service}: RunningTest, fold
       drivers
         .source(service)
         .restore(request, UNRECORDED)
-        // A hint about the folder would be wrong, because the folder is about to be deleted.
+        // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
         .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
     )
-    // Leave the file modes unchanged when running as root, which can read everything. Containers may insist on the
-    // original modes.
+    // Make the restored files readable, unless running as root, which can read them anyway. Some containers refuse to
+    // start if file modes have changed.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
     return compareFiles(yield* readFileList(autopilot, service, backup), folder)
@@ -104,7 +110,8 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
   // If paths overlap, an archive contains a file twice, and the later entry replaces the earlier one.
   const latest = new Map([...COMPARED_TYPES].map((type) => [type, new Map<string, FileEntry>()]))
   for (const entry of entries) {
-    // A name that is not valid UTF-8 is listed with replacement characters, so it cannot be looked up.
+    // Skip files whose names are not valid UTF-8. They are listed with replacement characters, so they cannot be found
+    // on disk.
     if (!entry.path.includes('\uFFFD')) latest.get(entry.type)?.set(entry.path, entry)
   }
 
@@ -123,11 +130,12 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
 }
 
 async function differenceOf(entry: FileEntry, folder: string): Promise<'different' | 'missing' | undefined> {
-  // Resolving the name first keeps `..` from leaving the folder.
+  // Normalize the path first, so that `..` in a file name cannot point outside the test folder.
   const file = path.resolve(folder, `.${path.resolve('/', entry.path)}`)
   const stats = fs.lstatSync(file, {throwIfNoEntry: false})
   if (stats === undefined) return 'missing'
-  // A link in the restored tree may lead to a file of this machine.
+  // A restored symbolic link may point outside the test folder. A file that is found that way does not count as
+  // restored.
   if (file !== folder && !isWithin(fs.realpathSync.native(path.dirname(file)), folder)) return 'missing'
   if (entry.type !== 'file') return undefined
   if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'

@@ -24,8 +24,8 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<reado
   const {autopilot, run, signal, stopwatch, warn} = trial
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
-    // Delete any guest that an interrupted attempt of this run has left. It cannot be in use, because a run tests one
-    // service at a time.
+    // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
+    // one service at a time.
     for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
     const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', notTestable(failed)))
     if (baseline.silent !== undefined) warn(bootOnlyWarning(baseline.silent))
@@ -71,7 +71,10 @@ function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGu
   })
 }
 
-/** Waits until a shell runs in the guest. For a guest that cannot run one, returns the evidence that it has booted. */
+/**
+ * Waits until a shell command can be run in the test guest. If the guest does not support that, returns other evidence
+ * that it has booted.
+ */
 async function boot(
   trial: RunningTest,
   guest: TestGuest,
@@ -106,8 +109,8 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
 }
 
 /**
- * True if the previous test found no failed systemd units. That is the fallback if the original guest cannot be
- * inspected.
+ * True if the previous restore test found no failed systemd units. If the original guest cannot be inspected, this is
+ * used to decide whether failed units in the test guest are new.
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
@@ -116,8 +119,9 @@ function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
 }
 
 /**
- * Returns the names of the passed checks. A check reports a problem by printing it.
- * @param mayUnitsFail true if the original may have failed units that are unknown
+ * Runs check scripts inside the test guest, and returns the names of those that passed. A script fails if it prints
+ * anything.
+ * @param mayUnitsFail true if failed systemd units prove nothing, because the original guest may have them too
  */
 async function runChecks(
   guest: TestGuest,
@@ -142,10 +146,7 @@ async function runChecks(
   return obstacle === undefined ? ok(passed) : err(obstacle)
 }
 
-/**
- * Marks a test as not testable if the original guest may have the same fault, which would then say nothing about the
- * backup.
- */
+/** Marks a failed restore test as inconclusive, because the original guest could not be checked for the same fault. */
 function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,
@@ -154,7 +155,10 @@ function withoutOriginal(failed: Failure): Failure {
   })
 }
 
-/** Repeats an attempt until it succeeds, unless waiting cannot help. Fails with `check-failed` and the last problem. */
+/**
+ * Retries an attempt until it succeeds or time runs out. Errors that waiting cannot fix, such as missing permissions,
+ * are not retried. Fails with `check-failed` and the last error.
+ */
 function retry<T>(
   {autopilot, signal}: RunningTest,
   limitMs: number,
@@ -166,7 +170,7 @@ function retry<T>(
     const done = await attempt()
     if (done.isOk()) return signal.aborted ? undefined : done
     const {hint, kind, message} = done.error
-    // A timeout counts against the backup, because the command may hang due to the restored data.
+    // A timeout counts as a failed restore test, because the restored data may be the reason why the command hangs.
     const isObstacle = isNotTestable(done.error) && kind !== 'timeout'
     problem = isObstacle
       ? notTestable(failure('check-failed', message, defined({hint})))

@@ -13,8 +13,9 @@ const imageSchema = z.object({
 })
 
 /**
- * Makes the image of a service available on this machine, and returns its ID and TCP ports. It is the recorded version, unless the
- * service had no container. Nothing is built. Fails with `not-found` or `task-failed`.
+ * Makes the Docker image of a service available on this machine, and returns its ID and TCP ports. Uses the exact
+ * version recorded in the backup if there is one. Images are pulled, never built. Fails with `not-found` or
+ * `task-failed`.
  */
 export function imageFor(
   {config, container, name}: RecordedService,

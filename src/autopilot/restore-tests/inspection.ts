@@ -30,8 +30,9 @@ const MUST_BE_EMPTY = [
 const PRIVATE_IPC: readonly unknown[] = ['', 'none', 'private', 'shareable']
 
 /**
- * Returns how one of the created containers could reach this machine, or undefined if none can. It checks Docker's own
- * records, so it does not depend on how Compose interprets its file.
+ * Checks that the containers of a restore test are isolated from this machine. Returns a description of the first gap,
+ * or undefined if there is none. It inspects the created containers, so it does not depend on how Compose interprets
+ * its file.
  * @param sources the paths that may be mounted
  */
 export function isolationBreach(
@@ -41,7 +42,7 @@ export function isolationBreach(
   const members = containers.flatMap(({Id, Name}) => [`container:${Id}`, `container:${Name.slice(1)}`])
   const networks: readonly unknown[] = ['none', ...members]
   for (const {HostConfig: host, Mounts, Name} of containers) {
-    // A volume with a random name is new and empty. Docker creates one for each `VOLUME` of the image.
+    // Allow anonymous volumes, which are new and empty. Docker creates one for each `VOLUME` of the image.
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )

@@ -27,15 +27,15 @@ export interface TestMount {
 export interface IsolatedProject {
   /** The services of the Compose file. */
   readonly services: Readonly<Record<string, Fields>>
-  /** The service whose network the others join. */
+  /** The Compose service whose network namespace the other test containers share. */
   readonly owner: string
   /** Maps each published port on the original host to its container port. */
   readonly ports: ReadonlyMap<number, number>
 }
 
 /**
- * The Compose keys that a test keeps, because they act only inside the container or restrict it. Keys that this file
- * does not name are dropped.
+ * The Compose keys that are copied to a test container, because they only act inside the container or restrict it. Keys
+ * that are not handled in this module are dropped.
  */
 const KEPT_KEYS = [
   'cap_drop',
@@ -63,15 +63,15 @@ const CONDITIONS: readonly unknown[] = ['service_completed_successfully', 'servi
 
 export const isDefaultCapability = (name: unknown): boolean => typeof name === 'string' && DEFAULT_CAPABILITY.test(name)
 /**
- * True for a security option that only restricts a container. The others remove a restriction, or name a file on this
- * machine.
+ * True for a Docker security option that only restricts a container. All other options are unsafe in a restore test,
+ * because they remove a restriction or read a file on this machine.
  */
 export const isRestriction = (option: unknown): boolean =>
   typeof option === 'string' && /^no-new-privileges(?:[:=]true)?$/.test(option)
 export const fieldsOf = (value: unknown): Fields => Object(value) as Fields
 export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
-/** Returns the capabilities of a service that it does not get in a test. */
+/** Returns the Linux capabilities that a Compose service requests, but does not get in a restore test. */
 export function extraCapabilities({config}: Pick<TestService, 'config'>): string[] {
   return listOf(config['cap_add']).flatMap((name) => (isDefaultCapability(name) ? [] : String(name)))
 }
@@ -84,8 +84,9 @@ export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'nam
 }
 
 /**
- * Builds a Compose project that can run beside the original. One container has no network, and the others join it, so they reach
- * each other on localhost under their usual names. Returns the reason if that is impossible.
+ * Builds a Compose project for a restore test that can run alongside the original. All containers share one network
+ * namespace without outside access, and reach each other on localhost under their usual names. Returns the reason if
+ * that is impossible.
  */
 export function isolatedProject(project: string, services: readonly TestService[]): IsolatedProject | string {
   const conflict = portConflict(services)
@@ -93,13 +94,13 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // The shared network disappears when its owner exits, so a one-off job cannot own it. Jobs that run before the owner
-  // get no network.
+  // Choose the container that provides the shared network namespace. It must keep running, so it cannot be a one-off
+  // job. Jobs that have to run before it get no network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
-  // Prefer a service that others depend on, such as a database, as the network's owner. It is the least likely to
-  // restart.
+  // Prefer a service that others depend on, such as a database, to provide the shared network namespace. It is the
+  // least likely to restart.
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
   if (owner === undefined) return 'no container can start first and keep running'
@@ -111,8 +112,8 @@ export function isolatedProject(project: string, services: readonly TestService[
       service === owner || needs(owner).includes(service)
         ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
         : {
-            // Name the container directly. Compose 1 would resolve `service:` to the default network until the
-            // network's owner has started.
+            // Use `container:` instead of `service:` for the network mode. Compose 1 would connect to the default
+            // network if that service has not started yet.
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }
@@ -122,7 +123,9 @@ export function isolatedProject(project: string, services: readonly TestService[
   return {services: Object.fromEntries(isolated), owner: owner.name, ports}
 }
 
-/** Returns a Compose file in which no variable of this machine is substituted. */
+/**
+ * Serializes a Compose file, with `$` escaped so that Compose does not substitute this machine's environment variables.
+ */
 export function composeFile(services: IsolatedProject['services']): string {
   return JSON.stringify({services}).replaceAll('$', () => '$$')
 }
@@ -180,7 +183,8 @@ function portConflict(services: readonly TestService[]): string | undefined {
   const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
   const users = new Map<number, string>()
   for (const service of services.filter(({isJob}) => !isJob)) {
-    // A worker or cron container uses the server's image, but does not listen on its ports.
+    // A worker or cron container often uses the same image as the server without listening on its ports, so that is not
+    // a port conflict.
     const isWorker =
       hasOwnCommand(service) && services.some((other) => other.image === service.image && !hasOwnCommand(other))
     const published = portsOf(service.config).map(([, inside]) => inside)
@@ -195,7 +199,7 @@ function portConflict(services: readonly TestService[]): string | undefined {
   return undefined
 }
 
-/** Returns pairs of a port on the host and the port of the container. */
+/** Returns the port mappings of a Compose service, as pairs of host port and container port. */
 export function portsOf({ports}: Fields): [number, number][] {
   return listOf(ports).flatMap((port): [number, number][] => {
     const {published, target} =

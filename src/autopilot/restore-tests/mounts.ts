@@ -8,13 +8,13 @@ import {tryFiles} from '../sources/unpack.js'
 import type {TestMount} from './isolated-project.js'
 import type {RecordedService} from './recorded-services.js'
 
-/** The folders of a test. Their paths contain no symbolic links. */
+/** The temporary folders of a restore test. Their paths contain no symbolic links. */
 export interface TestFolders {
   /** The folder with the restored files. */
   readonly root: string
   /** The folder for the files that the test adds. It is on the same filesystem as `root`. */
   readonly scratch: string
-  /** For each data directory of the original: the directory that was created from its dump. */
+  /** Maps the data directory of each original database to the directory into which its dump was loaded for the test. */
   readonly databases: ReadonlyMap<string, string>
 }
 
@@ -22,8 +22,9 @@ export interface TestFolders {
 export const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone']
 
 /**
- * Returns the mounts of each service, with sources in the folders of the test. A path that the backup does not have as a plain
- * file or directory is left out with a warning. Fails with `task-failed` if the scratch folder cannot be written.
+ * Returns the mounts for each test container, redirected to the restored files. A mount is left out with a warning if
+ * the backup does not have it as a regular file or directory. Fails with `task-failed` if the scratch folder cannot be
+ * written.
  */
 export function prepareMounts(
   services: readonly RecordedService[],
@@ -37,9 +38,9 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // Docker resolves a mount source at every start. A container that can write to the source's parent could replace it
-    // with a link to the host. So such a source is mounted from a tree of hard links whose parent no container can
-    // write to.
+    // If one mount lies inside another, writable one, a container could replace it with a symbolic link to the host,
+    // which Docker would follow at the next start. To prevent that, mount a hard-linked copy from a folder that no
+    // container can write to.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -66,7 +67,7 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Skip a mount that another mount of the same container hides.
+      // Skip a database directory if another mount of the same container covers its path.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
     if (found.length === 0) warn(`${service.name} runs without ${source}, which is not in the backup`)
@@ -78,14 +79,17 @@ function isBetween(outer: string, middle: string, inner: string): boolean {
   return middle !== outer && isWithin(middle, outer) && isWithin(inner, middle)
 }
 
-/** True for a file or directory whose path has no symbolic link. The record names real paths, so a link is never needed. */
+/**
+ * True for a regular file or directory with no symbolic link in its path. Backups record resolved paths, so a valid
+ * mount source never contains a link.
+ */
 function isPlain(file: string): boolean {
   if (!fs.existsSync(file) || fs.realpathSync(file) !== file) return false
   const stats = fs.lstatSync(file)
   return stats.isFile() || stats.isDirectory()
 }
 
-/** Writes the `configs:` that have their content in the Compose file. */
+/** Writes the Compose `configs` entries that have inline content to temporary files, and returns mounts for them. */
 function inlineFiles({files}: RecordedService, folder: string): TestMount[] {
   return files.map(({content = '', destination}) => {
     const source = path.join(fs.mkdtempSync(path.join(folder, 'config-')), 'content')

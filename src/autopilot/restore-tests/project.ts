@@ -39,7 +39,10 @@ import type {RecordedService} from './recorded-services.js'
 const START_MS = 900_000
 const CHECK_MS = 300_000
 const PAUSE_MS = 2000
-/** How many polls in a row must pass, because some containers exit soon after their start. */
+/**
+ * How many times in a row the test containers must be found healthy, because some containers exit soon after they
+ * start.
+ */
 const STABLE_POLLS = 3
 
 const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$1") || exit
@@ -66,9 +69,9 @@ interface Sandbox extends IsolatedProject {
 }
 
 /**
- * Starts the containers of a backup beside the originals, without a network, and runs their checks. Compose reads only a file
- * that is generated here, never a restored one. Fails with `check-failed` if the containers do not work, and with `refused` if
- * Docker would not isolate them.
+ * Starts the containers of a restored backup alongside the originals, without network access, and runs their checks.
+ * Compose is given a generated file, because restored Compose files are untrusted. Fails with `check-failed` if the
+ * containers do not work, and with `refused` if Docker would not isolate them.
  */
 export function tryProject(
   service: string,
@@ -104,7 +107,8 @@ export function tryProject(
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
       return result.map((passed) => ({passed}))
-    // If the test withheld a capability from a container, its failure may not be the backup's fault.
+    // If a container was denied a Linux capability that it requests, it may have failed for that reason. Do not blame
+    // the backup then.
     const withheld = extraCapabilities(deprived).join(', ')
     return ok({notStarted: `${result.error.message}, and a test does not give ${deprived.name} ${withheld}`})
   })
@@ -132,7 +136,8 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
         .mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker compose ')}))
     }
 
-    // Compose 1 refuses a file that names the network of a container that does not exist yet.
+    // Create the container that provides the shared network first, because Compose 1 rejects a file that refers to a
+    // container that does not exist yet.
     const first = Object.entries(services).filter(([, service]) => service['network_mode'] === 'none')
     if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
     yield* up(services, '--no-start')
@@ -142,7 +147,8 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
 
     const started = await up(services, '--detach')
     if (started.isOk()) return ok()
-    // If a container exits immediately, Compose's error names only the containers that depend on it.
+    // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
+    // containers that depend on it.
     const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
     const isExplained = problems.some((text) => !text.endsWith('was not started'))
     return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
@@ -157,8 +163,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // Use the record to tell servers from one-off jobs, because the test containers publish no ports and have other
-  // restart policies.
+  // Use the original configuration to tell servers from one-off jobs. The test containers do not show the difference,
+  // because their ports and restart policies were changed.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(
@@ -208,7 +214,7 @@ function waitUntilHealthy(sandbox: Sandbox, {checks, clock, programs, signal}: C
   return new ResultAsync(until(poll, {clock, deadline: clock.now() + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
 }
 
-/** Changes the port of a check from that of the host to the one that the container itself uses. */
+/** Rewrites a health check to use the container's own port instead of the port published on the host. */
 function withInnerPort(check: HealthCheck, ports: ReadonlyMap<number, number>): HealthCheck {
   const {port, url} = check as {readonly port?: number; readonly url?: string}
   if (url === undefined) return port === undefined ? check : ({...check, port: ports.get(port) ?? port} as HealthCheck)

@@ -9,13 +9,15 @@ import {
 } from '../sources/docker/record.js'
 import {fieldsOf, listOf} from './isolated-project.js'
 
-/** A container to test, in the terms of Compose. The sources of its mounts are paths in the backup. */
+/**
+ * A container for a restore test, described as a Compose service. The sources of its mounts are paths in the backup.
+ */
 export interface RecordedService extends RenderedService {
   /** The recorded container. Absent if the service had none when it was backed up. */
   readonly container?: RecordedContainer | undefined
 }
 
-/** Returns the services of a recorded application, including the containers that no Compose file describes. */
+/** Returns the Docker services recorded in a backup, including containers that were started without Compose. */
 export function recordedServices(record: ApplicationRecord): RecordedService[] {
   const {containers, services} = record
   const described = (services ?? []).map((service) => {
@@ -35,13 +37,14 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
       container,
     }))
   return [...described, ...others].map((service: RecordedService) => {
-    // Prefer the container's mounts: only they include anonymous volumes, and show how Portainer resolved relative
-    // paths.
+    // Prefer the mounts of the recorded container over those in the Compose file. Only they include anonymous volumes,
+    // and show how Portainer resolved relative paths.
     const mounts = new Map((service.container?.mounts ?? []).map((mount) => [mount.destination, mount]))
     for (const mount of service.mounts) {
       const destination = posix.resolve('/', mount.destination)
       const actual = mounts.get(destination)
-      // Docker does not list the subpath of a volume.
+      // If only a subpath of a volume is mounted, use the mount from the Compose file, because Docker does not report
+      // the subpath.
       const isSubpath = actual?.volume !== undefined && mount.source.startsWith(`${actual.source}/`)
       if (actual === undefined || isSubpath) mounts.set(destination, {...mount, destination})
     }
@@ -52,8 +55,8 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
 }
 
 /**
- * Replaces the values of a Compose service with those of its container, which a restore in place uses too. They differ if variables
- * came from a shell, or if the files were edited after the start.
+ * Overrides the settings in a Compose file with those that the container was actually running with, as an in-place
+ * restore does. They can differ if variables came from a shell, or if the file was edited after the container started.
  */
 function asStarted(declared: RenderedService['config'], definition: Definition): RenderedService['config'] {
   const actual = configOf(definition)

@@ -44,10 +44,13 @@ export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): s
   return partial ? 'files match, only partly tested' : undefined
 }
 
-/** Every fourth test of a service restores a copy. */
+/** Every fourth restore test of a service uses a copy destination instead of the primary one. */
 const COPY_INTERVAL = 4
 
-/** Runs that restore the newest backups next to the originals, without a network, and check that they work. */
+/**
+ * Performs restore tests: restores the newest backups alongside the originals, without network access, and checks that
+ * they work.
+ */
 export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected readonly kind = 'restore-test'
   protected override readonly retriesMissedSteps = true
@@ -63,12 +66,16 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     return settings.services.filter(({name}) => chosen.includes(name))
   }
 
-  /** Deletes the test guests that finished runs have left on the hypervisors of these services, and returns them. */
+  /**
+   * Deletes the test guests left over from finished restore tests on the hypervisors of these services. Returns the
+   * deleted guests.
+   */
   sweep(services: readonly ServiceSettings[] = this.autopilot.settings.services): Async<readonly TestGuest[]> {
     const {drivers, state} = this.autopilot
     const sandboxes = services.flatMap((service) => drivers.source(service).sandbox ?? [])
     const byScope = new Map(sandboxes.map((sandbox) => [sandbox.scope, sandbox]))
-    // Delete only the test guests of finished runs in this state database. The others belong to other machines.
+    // Delete a test guest only if its run is recorded here and has finished. Test guests of unknown runs may belong to
+    // another installation.
     const isOver = (run: string): boolean => {
       const kind = state.runs(1, run)[0]?.kind
       return (kind === 'drill' || kind === 'restore-test') && !state.activeRuns().has(run)
@@ -89,7 +96,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // Count the upcoming test too, because a real test is recorded before it chooses its backup.
+    // Add one for the upcoming test, so that the preview picks the same backup as the real test, which is already
+    // counted when it chooses.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
@@ -179,7 +187,10 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   }
 }
 
-/** True if a test could not run. An outage is reported by the run instead, which retries the test. */
+/**
+ * True if a restore test could not run for a reason other than an outage. Outages are handled separately, by retrying
+ * the test.
+ */
 function isObstacle(failed: Failure): boolean {
   return isNotTestable(failed) && !isUnreachableFailure(failed)
 }
@@ -195,7 +206,10 @@ function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: nu
   })
 }
 
-/** Returns the targets whose copies can be tested without sending an entire guest back to its hypervisor. */
+/**
+ * Returns the copy destinations that can be used for restore tests. For a guest, those that would require uploading its
+ * entire backup to the hypervisor are left out.
+ */
 async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<Target[]> {
   const targets = copyTargets(settings, [service])
   const {sandbox} = drivers.source(service)

@@ -13,7 +13,7 @@ export interface RunningTest extends BackupData {
   readonly autopilot: Autopilot
   readonly run: string
   readonly service: ServiceSettings
-  /** The health checks with which the original is monitored. */
+  /** The health checks that monitor the live service. */
   readonly healthChecks: readonly HealthCheck[]
   readonly signal: AbortSignal
   readonly stopwatch: Stopwatch
@@ -32,7 +32,7 @@ export function inPhase(phase: TestPhase, failed: Failure): Failure {
   return {...failed, message: `${phase}: ${failed.message}`, details: {...failed.details, phase}}
 }
 
-/** Measures each phase in seconds, and adds the name of the phase to its failure. */
+/** Times each phase of a restore test in seconds. If a phase fails, its name is added to the error. */
 export class Stopwatch {
   readonly phases: Partial<Record<TestPhase, number>> = {}
 

@@ -41,8 +41,8 @@ export function runRow({failed, id, kind, ok: succeeded, startedAt, steps}: Run)
 }
 
 /**
- * Returns each service's latest step of a run kind if it was started but never finished. Steps that are still running
- * are omitted.
+ * Returns the interrupted steps of one kind of run, such as updates. Only each service's latest step is considered, and
+ * steps that are still running are omitted.
  */
 export function interruptedSteps(state: AutopilotState, kind: RunKind, services: readonly string[]): ServiceStep[] {
   const active = state.activeRuns()

@@ -4,7 +4,10 @@ import {monitored, clusterUnreachableText, type Monitored} from '../settings/mon
 import type {ProblemEvent} from '../settings/notification.js'
 import type {Step} from '../state/state.js'
 
-/** Returns the alert for the outage that a failed run step reports: of the cluster API, the quorum, a node or a required service. */
+/**
+ * If a run step failed because of an outage, returns the alert for that outage. It can be an outage of the cluster API,
+ * the quorum, a node or a required service.
+ */
 export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, kind, message, node, reason} = result
   if (typeof dependency === 'string') return alert('service_down', monitored('service', dependency), String(message))
@@ -20,8 +23,9 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the name of the outage that explains why a run step failed, such as `node pve2`. Either the step reports the outage, or the
- * health checks have found that the outage affects the step's service or storage. An outage never explains a failed verification.
+ * Returns the name of the outage that caused a run step to fail, such as `node pve2`. The outage is taken from the
+ * step's own error, or from the health checks of its service and storage. A failed verification is never blamed on an
+ * outage.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok' || step.result?.['kind'] === 'check-failed') return undefined

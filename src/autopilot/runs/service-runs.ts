@@ -48,19 +48,20 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   /** True if steps that failed only because a host or storage was unreachable are retried later. */
   protected readonly retriesMissedSteps: boolean = false
   /**
-   * True if a missed step sends no alert, because a separate alert fires once the last successful result is too old.
+   * If true, a step that was skipped because of an outage sends no alert. A separate alert fires once the last
+   * successful result is too old.
    */
   protected readonly alertsByAge: boolean = false
   /** True if the first failure ends the run. */
   protected readonly failFast: boolean = false
 
   /**
-   * Performs or resumes the step for one target.
+   * Performs or resumes the run's step for one service or node.
    * @param before the recorded progress of an interrupted attempt
    */
   protected abstract work(run: string, target: Target, options: Options, before: Step): Promise<Result<T, Failure>>
 
-  /** Returns the targets of a recorded run. */
+  /** Looks up the services or nodes of a recorded run by their names. */
   protected abstract targets(names: readonly string[]): Result<readonly Target[], Failure>
 
   protected abstract notice(result: Result<T, Failure>, name: string): Notice | undefined
@@ -71,14 +72,16 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
   /**
    * Records a new run and returns its ID. Call `resume` to start it.
-   * @param isScheduled true if the run replaces the missed steps of earlier runs
+   * @param isScheduled if true, steps that earlier runs could not perform are no longer retried, because this run
+   * replaces them
    */
   plan(targets: readonly Target[], isScheduled = false): string {
     const {settings, state, timing} = this.autopilot
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // Steps that stayed blocked by another run's lock have sent no alert yet, so send it now.
+      // Earlier steps that never ran because another run held the lock are now given up. They have not been reported
+      // yet, so alert about them now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -89,8 +92,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   }
 
   /**
-   * Runs the unfinished steps of a run. A task that a step has already started is picked up instead of being started
-   * again. Fails with `not-found` if the run or one of its services no longer exists.
+   * Runs the unfinished steps of a run. If a step has already started a Proxmox task, it waits for that task instead of
+   * starting another. Fails with `not-found` if the run or one of its services no longer exists.
    */
   async resume(run: string, options: Options): Promise<Result<RunResult<T>, Failure>> {
     const steps = this.autopilot.state.steps(run)
@@ -128,8 +131,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
       const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
-      // Send the recovery alert from here, because monitoring may be off or may not have checked the cluster since the
-      // outage.
+      // Announce the end of the outage here, because monitoring may be off or may not have checked the cluster since.
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
@@ -210,8 +212,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // Leave a started step open for `resume`. If another process is resuming the same run, that process records the
-      // result.
+      // If the step was started earlier, leave it open for `resume`. If another process is resuming the same run, let
+      // that process record the result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -248,7 +250,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         const {details, hint, kind, message} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
-        // A step with recorded progress never counts as missed, because a retry would start it from scratch.
+        // A step that has already made progress is not marked for an automatic retry, because the retry would start it
+        // from scratch instead of resuming it.
         const isMissed =
           this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)

@@ -44,7 +44,7 @@ export class Transfers {
     this.#context = installation
   }
 
-  /** Runs `work` as a transfer, and reports the progress of the byte meters that it starts. */
+  /** Runs `work`, and reports the progress of any data transfer inside it. */
   track<T, E>(label: TransferLabel, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
     const transfer = new Transfer()
     this.#active.set(transfer, label)
@@ -59,7 +59,10 @@ export class Transfers {
     if (++this.#sampleCount % SAMPLES_PER_WRITE === 0) this.#share(statuses)
   }
 
-  /** Returns the transfers of all processes that use this state folder. They are up to five seconds old. */
+  /**
+   * Returns the progress of the transfers in all processes that use this state folder. The values are up to five
+   * seconds old.
+   */
   all(): TransferStatus[] {
     return this.#files().flatMap((file) => {
       try {
@@ -126,7 +129,7 @@ export class Transfers {
         fs.renameSync(`${file}.part`, file)
       }
     } catch {
-      // A full or read-only state folder must not stop a backup.
+      // Ignore errors when writing the progress file, because a full or read-only state folder must not stop a backup.
     }
   }
 }

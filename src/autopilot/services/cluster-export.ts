@@ -56,8 +56,8 @@ export function readCluster(autopilot: Autopilot): Async<Export> {
 }
 
 /**
- * Returns one excluded component per resource kind that could not be fully exported. Grouping matters because an
- * offline node can make hundreds of resources unreadable.
+ * Returns one "not backed up" entry for each kind of cluster resource that could not be fully exported. They are
+ * grouped by kind, because an offline node can make hundreds of resources unreadable.
  */
 export function gapsIn({unreadable}: Export): Component[] {
   return [...new Set(unreadable.map(({kind}) => kind))].map((name) => {

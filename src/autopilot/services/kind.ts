@@ -38,8 +38,8 @@ export interface Found {
   /** A note for the user about the proposed settings. */
   readonly note?: string
   /**
-   * The config key that keeps the discovered name (such as `domain`) if the service gets a different name in the config
-   * file.
+   * The config key in which to store the original name, such as `domain` for a libvirt VM. It is needed if the service
+   * gets a different name in the config file.
    */
   readonly nameSetting?: string
   /** The settings that identify the service on its host. */
@@ -70,7 +70,7 @@ export interface ServiceKind {
   /** Set if the service describes the NAS system of its host. All other services on that host depend on it. */
   readonly platform?: {
     readonly storage: StorageLayout
-    /** Adapts another service type to run on this NAS system. */
+    /** Adapts a service type, such as `docker`, to the specifics of this NAS system, such as Unraid. */
     adapt(kind: ServiceKind): ServiceKind
   }
   /** Set if the backup holds a host's operating system. `autopilot recover` only extracts such a backup to a folder. */

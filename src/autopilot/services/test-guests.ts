@@ -11,8 +11,8 @@ import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest
 const MAX_TASKS = 1000
 
 /**
- * Filters out the temporary guests of restore tests, whichever installation created them. Other Proxmox users can set
- * the same tags and names, so a guest stays in the list if there is any doubt.
+ * Filters out the temporary guests of restore tests, including those of other homelab installations. Any Proxmox user
+ * could set the same tags and names, so a guest stays in the list if there is any doubt.
  * @param vmids the range that this installation reserves for test guests
  * @param backedUp guests that already have backups, which are never treated as test guests
  */
@@ -44,7 +44,10 @@ export async function withoutTestGuests(
   return others
 }
 
-/** True if the task history has a restore to this VMID, which takes far more privileges than setting a tag. */
+/**
+ * True if the node's task history shows a restore to this VMID. That is better evidence of a restore test than a tag,
+ * which needs far fewer privileges.
+ */
 async function wasRestored(pve: Pve, {node, type, vmid}: Guest): Promise<boolean> {
   const query = {nodes: [node], guest: String(vmid), type: RESTORE_TASKS[type], states: [], limit: MAX_TASKS}
   const listed = await pve.service(TaskListService).list(query)

@@ -107,8 +107,8 @@ function uncoveredOn(
 }
 
 /**
- * Returns the container IDs and paths that services account for. Services with `backup: false` count too, because the
- * user chose that.
+ * Returns the container IDs and paths that belong to configured services. This includes services with `backup: false`,
+ * because the user chose not to back them up.
  */
 function coveredBy(
   services: readonly ServiceSettings[],
@@ -122,8 +122,8 @@ function coveredBy(
       if (read.isErr() && read.error.kind === 'not-found') continue
       const application = yield* read
       containers.push(...application.containers)
-      // An excluded mount does not count as covered: a file manager may mount everything, including the data of other
-      // applications.
+      // A mount that a service excludes does not count as backed up. For example, a file manager may mount the data of
+      // all other applications.
       const sources = application.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
       paths.push(...sources.filter((source) => service.excludedMounts?.includes(source) !== true))
       paths.push(...(yield* await readVolumes(application, programs)).map(({path}) => path))

@@ -5,27 +5,37 @@ export interface Component {
   /** Name of the component, such as `scsi0` or `/srv/photos`. */
   readonly name: string
   /**
-   * Number of files in the component. Sources omit this and `sizeBytes`, because both are counted in the stored backup.
+   * Number of files in the component. This and `sizeBytes` are filled in after the backup, by counting the stored
+   * files.
    */
   readonly files?: number
   readonly sizeBytes?: number
-  /** The backed-up paths that belong to the component, if they differ from its name: a link target or a dated dump. */
+  /**
+   * The paths in the backup that belong to the component, if they differ from its name. Examples are the target of a
+   * symlink and a dump file with a date in its name.
+   */
   readonly paths?: readonly string[]
   /**
-   * Detects an unmounted or replaced disk. For a directory, this is its inode and creation time. For a guest disk, it
-   * is the guest's UUID, or its MAC addresses separated by spaces.
+   * An ID that changes when the component's disk is unmounted or replaced. For a directory, it is the inode and
+   * creation time. For a guest disk, it is the guest's UUID, or its MAC addresses separated by spaces.
    */
   readonly identity?: string
-  /** Set if it is normal for the component to be empty or to disappear, as for a Docker volume that was never used. */
+  /**
+   * Set if it is normal for the component to be empty or to disappear. An example is a Docker volume that was never
+   * used.
+   */
   readonly mayBeEmpty?: true
   /** The lines of a guest's configuration that only root@pam may restore. Set on the guest's first disk. */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
-  /** The history of a dump file that the `pre` hook writes. Absent for other components. */
+  /**
+   * Tracks how regularly the user's pre-backup hook (`pre`) rewrites this dump file. Absent if the component is not a
+   * dump file.
+   */
   readonly dump?: DumpRecord
   /** Why the component is not in the backup. */
   readonly leftOut?: string
-  /** Set if the autopilot excludes the component by design, so that there is nothing to report. */
+  /** Set if the autopilot leaves the component out of backups by design, so that the user gets no warning about it. */
   readonly isIntended?: true
   /** Why the component cannot be restored from this backup: its disk was not mounted, or a dump is empty or stale. */
   readonly problem?: string
@@ -34,13 +44,15 @@ export interface Component {
 }
 
 /**
- * The history of a dump file, which decides whether the next backup expects a new dump. Both counters are capped at 2.
+ * Tracks how regularly the user's pre-backup hook rewrites a dump file. This decides whether an unchanged dump counts
+ * as a problem in the next backup. Both counters are capped at 2.
  */
 export interface DumpRecord {
-  /** Number of backups for which the `pre` hook has written the dump. */
+  /** Number of backups for which the pre-backup hook has written this dump file. */
   readonly writes: number
   /**
-   * Number of consecutive backups for which the hook has written the dump. From 2 on, every backup expects a new dump.
+   * Number of consecutive backups for which the pre-backup hook has rewritten this dump file. Once it reaches 2, every
+   * later backup expects a fresh dump.
    */
   readonly streak: number
   /** Modification time of the dump's newest file, in seconds since 1970, by the host's clock. */

@@ -3,36 +3,42 @@ import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 
 /**
- * The database engines. `other` is any engine without a driver; like MongoDB, it must be paused or stopped for a
- * backup.
+ * The supported database engines. `other` stands for any engine that the autopilot cannot dump. Such a database must be
+ * paused or stopped for a backup, and so must MongoDB.
  */
 export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite', 'mongodb', 'other'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]
 
-/** The ways to interrupt a service while the files of a database that cannot be dumped are copied. */
+/**
+ * The ways to keep a database from writing while its files are backed up. They are used for databases that cannot be
+ * dumped.
+ */
 export const CONSISTENCIES = ['pause', 'stop'] as const
 export type Consistency = (typeof CONSISTENCIES)[number]
 
 /**
- * An entry of `databases:` in the config file. It declares a database that cannot be detected, or the login for a
- * detected one.
+ * An entry of `databases:` in the config file. It either declares a database that is not detected automatically, or
+ * gives the login for a detected one.
  */
 export interface DeclaredDatabase {
   readonly engine: EngineName
-  /** The data directory or file on the host of the service. Absent for a server that is reached through the network. */
+  /**
+   * The database's data directory or file, on the host of the service. Absent for a database server that is reached
+   * over the network.
+   */
   readonly path?: string
-  /** Host name of the server, as seen from the host of the service. */
+  /** Host name of the database server, as seen from the host of the service. */
   readonly server?: string
   readonly port?: number
   readonly user?: string
   readonly password?: () => ResultAsync<Secret, Failure>
   /** Name of a single database to dump. Default: all databases on the server that the user may read. */
   readonly database?: string
-  /** Docker image with the engine's programs, for a server whose programs are not installed on the host. */
+  /** Docker image that provides the database's dump tools, in case they are not installed on the host. */
   readonly image?: string
 }
 
-/** The facts about a database that are stored in a backup's receipt. */
+/** The facts about a database that are saved in the metadata of a backup. */
 export interface DatabaseSummary {
   readonly engine: string
   /** How the database was backed up: one of the `CaptureMethod` values. */
@@ -49,7 +55,7 @@ export interface DatabaseSummary {
  */
 export type CaptureMethod = 'copy' | 'dump' | 'files' | Consistency
 
-/** How the next backup would capture a database. */
+/** The method that the next backup would use for a database. */
 export interface DatabasePlan {
   /** Display name, such as `PostgreSQL in /srv/immich/postgres`. */
   readonly name: string

@@ -32,9 +32,9 @@ export function inDependencyOrder(names: readonly string[], services: readonly R
 }
 
 /**
- * Validates drills, and returns each problem with its path in the `drills` list. Only services with backups can be
- * restored.
- * @param areAll false if more services may exist, in which case unknown names are accepted
+ * Validates disaster recovery drills, and returns each problem with its position in the `drills` list. A drill may only
+ * restore services that have backups.
+ * @param areAll false if the list of services may be incomplete, in which case unknown names are accepted
  */
 export function drillProblems(
   {
@@ -64,8 +64,8 @@ export function drillProblems(
 }
 
 /**
- * Returns the names under which a drill's steps are recorded. A restore step uses the service name. A manual step is
- * numbered and contains a space, so the names cannot collide.
+ * Returns the names under which the steps of a recovery drill are recorded. A restore step is named after its service.
+ * A manual step gets a name such as `1. Plug in the disk`, which cannot collide with a service name.
  */
 export function stepNames({steps}: Drill): string[] {
   let manual = 0
@@ -90,7 +90,7 @@ export interface DrillRow {
 export interface DrillReport {
   readonly drill: string
   readonly time: string
-  /** Total time of all steps in seconds. */
+  /** Total duration of all steps of the drill, in seconds. */
   readonly seconds: number
   readonly targetSeconds?: number
   readonly steps: readonly DrillRow[]

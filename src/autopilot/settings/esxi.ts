@@ -2,7 +2,7 @@ import type {Secret} from '../../domain/text/secret.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 
-/** An entry of `esxi_hosts`. */
+/** An ESXi host, as listed under `esxi_hosts` in the config file. */
 export interface EsxiHost {
   readonly name: string
   /** Address of the ESXi host, as `HOST` or `HOST:PORT`. */
@@ -21,12 +21,12 @@ export type EsxiBackupMode = (typeof ESXI_BACKUP_MODES)[number]
 /** The VM of a service of type `esxi`. */
 export interface EsxiVmSettings {
   readonly host: EsxiHost
-  /** Name of the VM on the host. */
+  /** Name of the VM on the ESXi host. */
   readonly vm: string
   /** BIOS UUID of the VM in lower case. If set, the VM name is only used to choose between VMs with the same UUID. */
   readonly uuid?: string
   readonly backupMode: EsxiBackupMode
-  /** Datastore for restored VMs and test VMs. Default: each disk returns to its own datastore. */
+  /** ESXi datastore for restored VMs and test VMs. By default, each disk is restored to its original datastore. */
   readonly restoreDatastore?: string
 }
 

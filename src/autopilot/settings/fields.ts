@@ -29,7 +29,7 @@ export const ownPlugin = optional(
   pluginName,
   'File name of a plugin in the `plugins.d` folder. Default: the `plugin` of the service.',
 )
-/** Config keys that can be set together with `plugin`. */
+/** Config keys that can accompany the `plugin` key in the same section. */
 export const pluginKeys = {
   options: optional(z.record(z.string(), z.unknown()), 'Settings that the autopilot passes to the plugin unchanged.'),
   timeout: optional(
@@ -44,7 +44,10 @@ export function commandArguments(command: string | readonly string[]): readonly 
   return typeof command === 'string' ? (splitCommand(command) ?? []) : command
 }
 
-/** Alternative sources of a secret. The key for each is e.g. `password_command`, `password_file` or `password_env`. */
+/**
+ * The ways to supply a secret without writing it in the config file. For a password, the keys are `password_command`,
+ * `password_file` and `password_env`.
+ */
 export const SECRET_SOURCES = ['command', 'file', 'env'] as const
 
 /**

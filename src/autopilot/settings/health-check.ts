@@ -1,8 +1,8 @@
 import {contains, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 
 /**
- * A health check with its type-specific settings, which `checks/` defines. The built-in check that a guest is running
- * is separate, because it reads the cluster's guest list.
+ * A health check with its type-specific settings, which are defined in `checks/`. The built-in "guest is running" check
+ * does not use this type, because it reads the cluster's guest list instead.
  */
 export interface HealthCheck extends Readonly<Record<string, unknown>> {
   readonly type: string
@@ -48,7 +48,7 @@ interface Dependent {
 
 /**
  * Finds unknown services and cycles in `depends_on`.
- * @param areAll false if more services may exist, in which case unknown names are accepted
+ * @param areAll false if the list of services may be incomplete, in which case unknown names are accepted
  */
 export function dependencyProblems(services: readonly Dependent[], areAll = true): string[] {
   const known = new Map(services.map((service) => [service.name, service.dependsOn]))

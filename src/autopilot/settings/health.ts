@@ -18,10 +18,13 @@ export interface Health extends Monitored {
   /** When the current state began, in ms since 1970. */
   readonly since: number
   readonly checkedAt: number
-  /** Number of consecutive results that contradict the state: failures of a service that is not down yet, or successes of one that is. */
+  /**
+   * Number of consecutive check results that contradict the current health state. It counts failures while a service is
+   * still considered up, and successes while it is down.
+   */
   readonly count: number
   readonly problem?: string
-  /** The failed dependency that caused the problem. */
+  /** The dependency whose failure caused this item's health problem. */
   readonly cause?: Monitored
   readonly responseMs?: number
 }
@@ -31,7 +34,10 @@ export interface Observation extends Monitored {
   /** Event that is reported when the service goes down. */
   readonly event: ProblemEvent
   readonly dependsOn: readonly Monitored[]
-  /** When the check began, or when the cluster list that it used was fetched, in ms since 1970. */
+  /**
+   * When the health check began, in ms since 1970. For a check that reads the cluster's resource list, this is when the
+   * list was fetched.
+   */
   readonly at: number
   /** Why the check failed. Absent if it succeeded. */
   readonly problem?: string
@@ -53,8 +59,8 @@ export interface HealthChange {
 }
 
 /**
- * True if a check result from time `at` is older than the recorded one. A recorded time in the future is ignored,
- * because it came from a clock that was ahead.
+ * True if a health check result from time `at` is older than the stored result. A stored result that is dated in the
+ * future never counts as newer, because it came from a wrong clock.
  */
 export function isOlder(at: number, known: Pick<Health, 'checkedAt'> | undefined, now: number): boolean {
   return known !== undefined && at < known.checkedAt && known.checkedAt <= now + CLOCK_TOLERANCE_MS
@@ -116,7 +122,7 @@ export function evaluateHealth(
 }
 
 const MAX_NAMED = 10
-/** Failed checks that begin within this interval count as the same outage. */
+/** Health checks that start failing within this interval of each other count as the same outage. */
 const TOGETHER_MS = 60_000
 
 function changeOf(

@@ -12,7 +12,10 @@ export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 't
 export interface KnownGuest extends SelectedGuest {
   /** Name of the service. It stays the same when the guest is renamed, because its backups are stored under this name. */
   readonly service: string
-  /** Name of the listed service that covered this guest at the last refresh. It takes precedence over `service`. */
+  /**
+   * Name of the service in the config file that matched this guest when the guest list was last refreshed. It takes
+   * precedence over the automatic name in `service`.
+   */
   readonly listedAs?: string
   /**
    * An ID that identifies the guest across renames. Empty if the guest has none, and absent if it has not been read
@@ -35,7 +38,7 @@ export interface ListedService {
   readonly vmid?: number
 }
 
-/** The tag on every temporary guest that a restore test creates. A second tag holds the run ID. */
+/** The tag on every temporary guest that a restore test creates. A second tag holds the ID of the test run. */
 export const TEST_TAG = 'homelab-test'
 const RUN_TAG = 'run-'
 const TEST_PREFIX = 'test-'
@@ -43,7 +46,10 @@ const TEST_PREFIX = 'test-'
 /** The Proxmox task types for restoring a VM and a container. */
 export const RESTORE_TASKS = {qemu: 'qmrestore', lxc: 'vzrestore'} as const
 
-/** Returns a valid name for a test guest. Names of services may contain characters that names of guests cannot. */
+/**
+ * Returns a valid name for the temporary guest of a restore test. Service names may contain characters that guest names
+ * do not allow.
+ */
 export function testGuestName(service: string): string {
   return `${TEST_PREFIX}${service.replaceAll(/[^A-Za-z\d]+/g, '-')}`.slice(0, 63).replace(/-+$/, '')
 }
@@ -53,8 +59,8 @@ export function testGuestTags(run: string): string[] {
 }
 
 /**
- * Returns the run ID from the tags of a test guest. The result is not proof, because other Proxmox users can set the
- * same tags.
+ * Reads the ID of a restore test run from the tags of a guest. The tags do not prove that the autopilot created the
+ * guest, because other Proxmox users can set them too.
  */
 export function testRunOf(tags: readonly string[]): string | undefined {
   return tags.includes(TEST_TAG) ? tags.find((tag) => tag.startsWith(RUN_TAG))?.slice(RUN_TAG.length) : undefined
@@ -77,9 +83,9 @@ export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): b
 type Candidate = Omit<KnownGuest, 'service'> & {readonly service?: string}
 
 /**
- * Returns the guest of each service in the config file, by service name. A service without a VMID gets at most one guest, so
- * another guest cannot take it over or hide behind it by using the same name. The service is absent from the result if its guest
- * does not exist, or if several guests have its name and none of them was its guest before.
+ * Matches each service in the config file to its guest, and returns the guests by service name. A service matches at
+ * most one guest, so a second guest with the same name cannot replace the first or go unnoticed. A service is omitted
+ * if its guest does not exist. It is also omitted if several guests have its name and none of them matched it before.
  */
 export function listedGuests<G extends Candidate>(
   guests: readonly G[],
@@ -104,7 +110,8 @@ export function listedGuests<G extends Candidate>(
 }
 
 /**
- * Parses the `except` list into a function that matches excluded guests. Fails with `usage` if a selector is invalid.
+ * Parses the `except` list of the config file into a function that matches the excluded guests. Fails with `usage` if a
+ * selector is invalid.
  * @param texts names, VMIDs, or selectors such as `tag=test`
  */
 export function parseExcept(texts: readonly string[]): Result<(guest: SelectedGuest) => boolean, Failure> {
@@ -124,10 +131,10 @@ export function validName(name: string, otherwise: string): string {
 export type SeenGuest = Omit<KnownGuest, 'hasRun' | 'isGone' | 'listedAs' | 'service'>
 
 /**
- * Merges the cluster's current guests into the known guests. Afterwards, each guest except templates has exactly one
- * entry that is not marked as deleted, and all service names are unique. A renamed guest keeps its service. A new guest
- * that reuses the VMID of a deleted one gets a new service.
- * @param isDeleted true if a VMID is free; guests that the login merely cannot see are kept
+ * Updates the stored list of guests from the cluster's current guests. Afterwards, every guest except templates has
+ * exactly one active entry, and all service names are unique. A renamed guest keeps its service. A new guest that
+ * reuses the VMID of a deleted one gets a new service.
+ * @param isDeleted true if a VMID is no longer in use; guests that are merely hidden by missing permissions are kept
  */
 export function nextGuests(
   before: readonly KnownGuest[],
@@ -161,8 +168,9 @@ export function nextGuests(
 }
 
 /**
- * Returns the known entries for a guest, best match first. State databases from earlier versions can have several,
- * because they marked a guest as deleted while it had the name of a listed service.
+ * Returns the stored entries for a guest, best match first. There can be several, because earlier versions of the
+ * autopilot sometimes marked an existing guest as deleted. That happened when a service in the config file had the
+ * guest's name.
  */
 function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: readonly ListedService[]): KnownGuest[] {
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
@@ -171,14 +179,14 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
-    // Two unnamed guests with different identities are not the same guest.
+    // Two guests without a name count as different guests if their unique IDs differ.
     entry.name === guest.name && (guest.name !== undefined || identity === '' || !entry.identity)
   const rank = ({isGone, service}: KnownGuest): number =>
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // Without an identity, take only the first match: other entries with this name may be deleted guests, whose backups
-  // must stay accessible.
+  // The guest could not be matched by its unique ID, so take only the first entry with its name. Other entries with
+  // that name may be deleted guests, whose backups must stay accessible.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
@@ -195,8 +203,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // If a non-guest service has the name of an existing guest, keep the clash: loading the config file reports it as
-    // an error.
+    // If the config file gives this guest's name to a service that is not a guest, leave the conflict in place. Loading
+    // the config file then reports it as an error.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])
@@ -208,7 +216,8 @@ function withServiceNames(
     taken.add(service)
     return {...rest, ...defined({listedAs}), service}
   })
-  // When a listed service gets a new guest, drop the deleted guest's entry, so that the new guest inherits its backups.
+  // A service in the config file may now refer to a new guest, because its old guest was deleted. Drop the old guest's
+  // entry, so that the new guest inherits its backups.
   const inUse = new Set(named.flatMap(({isGone, service}) => (isGone ? [] : service)))
   return named.filter(({isGone, service}) => !isGone || !inUse.has(service))
 }

@@ -8,7 +8,10 @@ export interface Limitation {
   readonly remedy?: string
 }
 
-/** True if a scheduled job of the service needs the missing feature. Starts, stops and restores run only on request. */
+/**
+ * True if one of the service's scheduled jobs needs a feature that its host lacks. Starting, stopping and restoring do
+ * not count, because they are never scheduled.
+ */
 export function blocksJob(
   {feature}: Limitation,
   service: ServiceSettings,
@@ -20,7 +23,7 @@ export function blocksJob(
   return feature === 'rollback' && service.update?.snapshot === true
 }
 
-/** Formats a limitation and its suggested fix as one message. */
+/** Formats a missing feature of a host and its suggested fix as one message. */
 export function limitationText({remedy, text}: Limitation): string {
   return remedy === undefined ? text : `${text}. ${remedy}`
 }

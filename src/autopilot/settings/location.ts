@@ -33,7 +33,7 @@ const HOME_NETWORKS = [
 ].map((text) => parseCidr(text)!)
 const HOME_NAME = /^[^.]+$|\.(?:fritz\.box|home|home\.arpa|internal|lan|local|localdomain)$/i
 
-/** Returns the location of a host. A host with a public name or address counts as off-site. */
+/** Returns the physical location of a host. A host with a public name or address counts as off-site. */
 export function hostLocation(host: string): Location {
   const ip = parseIp(host)
   const isHere = host === 'localhost' || (ip !== undefined && isLoopback(ip))
@@ -47,7 +47,10 @@ export function hostLocation(host: string): Location {
     : {with: ip === undefined && isNear && short !== host ? [host, short] : [host], isElsewhere: !isNear}
 }
 
-/** Returns the name or address of the host of a service outside the cluster; undefined for this machine. */
+/**
+ * For a service that runs outside the Proxmox cluster, returns the name or address of its host. Returns undefined if it
+ * runs on this machine.
+ */
 export function serviceHost({host, runsOn}: ServiceSettings): string | undefined {
   return runsOn ?? host?.destination.replace(/^.*@/, '')
 }

@@ -1,6 +1,6 @@
 /**
- * The display name for each kind of monitored subject. All names except those of services contain a space, so they
- * cannot collide with a service name.
+ * The display name for each kind of monitored item. Every name that is not a service name contains a space, so the two
+ * cannot collide.
  */
 const NAMES = {
   service: (key: string) => key,
@@ -17,18 +17,18 @@ const NAMES = {
   storage: (key: string) => `storage ${key.split('/').toReversed().join(' on ')}`,
 } as const
 
-/** The kinds of monitored subjects. `capacity` stands for the memory and root disk of a node. */
+/** The kinds of items that are monitored. `capacity` stands for the memory and root disk of a node. */
 export type MonitoredKind = keyof typeof NAMES
 
 /**
- * A monitored subject, such as a service, node or storage. The state database identifies it by kind and key, and the
- * name is for display.
+ * Something that is monitored, such as a service, node or storage. The state database identifies it by `kind` and
+ * `key`; `name` is for display.
  */
 export interface Monitored {
   readonly kind: MonitoredKind
   /**
-   * Identifies the subject within its kind: a name, a path, `pve1/local` for a node's storage, or `nas/disk1` for a
-   * component. Empty if the kind has only one subject.
+   * Identifies the monitored item among others of its kind. It is a name or a path, for example `pve1/local` for a
+   * node's storage or `nas/disk1` for a disk of a service. Empty if there is only one item of the kind.
    */
   readonly key: string
   readonly name: string
@@ -39,10 +39,10 @@ export const monitored = (kind: MonitoredKind, key = ''): Monitored => ({kind, k
 /** The name of the lock that is held during a rolling upgrade of the nodes. */
 export const ALL_NODES = 'the nodes'
 
-/** The kinds of monitored subjects whose health comes from the Proxmox VE API. */
+/** The kinds of monitored items whose health comes from the Proxmox VE API. */
 export const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
 
-/** The kinds of monitored subjects that can run out of space. */
+/** The kinds of monitored items that can run out of space. */
 export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'storage'])
 
 /**
@@ -53,12 +53,12 @@ export function clusterUnreachableText(message: string): string {
   return `the cluster does not answer: ${message.replace(/^Cannot [^:]*: /, '')}`
 }
 
-/** True if a monitored subject is a service or its external URL. Both use the service name as their key. */
+/** True if a monitored item is a service or its external URL. Both use the service name as their key. */
 export const isOfService = ({kind}: Monitored): boolean => kind === 'service' || kind === 'external'
 
 /**
- * Returns the name of the service that a monitored subject belongs to, or undefined for nodes, storages and other
- * subjects.
+ * Returns the name of the service that a monitored item belongs to. Returns undefined for other items, such as nodes
+ * and storages.
  */
 export function serviceOf({key, kind}: Monitored): string | undefined {
   return kind === 'service' || kind === 'external' || kind === 'component' ? key.split('/')[0] : undefined

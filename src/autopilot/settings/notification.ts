@@ -1,21 +1,27 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {counted, trimmedLines} from '../../domain/text/lines.js'
 
-/** The category of a problem. A service can have one open problem per topic. */
+/** The category of a problem that causes alerts. A service can have only one unresolved problem in each category. */
 export type Topic = 'backup' | 'channel' | 'finding' | 'health' | 'restore-test' | 'update'
 
 /** Alert severities, highest first. `critical` is for outages and threats to data, and `info` for alerts that need no action. */
 const SEVERITIES = ['critical', 'warning', 'info'] as const
 export type Severity = (typeof SEVERITIES)[number]
 
-/** The last line of an alert: a purpose and a single `homelab` command. Create a next step with `nextStep` or `splitAdvice`. */
+/**
+ * The last line of an alert, which suggests one `homelab` command and says what it is for. Create it with `nextStep` or
+ * `splitAdvice`.
+ */
 export type NextStep = string & {readonly brand: 'NextStep'}
 
 interface EventKind {
   /** The default severity of alerts with this event. */
   readonly severity: Severity
   readonly title: string
-  /** The topic of the problem that the event opens or resolves. An event without a topic is a one-time announcement. */
+  /**
+   * The category of the problem that the event opens or resolves. An event without a category is a one-time
+   * announcement.
+   */
   readonly topic?: Topic
   /** True if the event resolves an open problem. */
   readonly isEnd?: true
@@ -40,7 +46,7 @@ export const EVENTS = {
   quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
   node_down: {severity: 'critical', title: 'down', topic: 'health'},
   file_not_used: {severity: 'warning', title: 'changes not applied', topic: 'health'},
-  /** The name of a `doctor` finding is already a complete title. */
+  /** This event needs no alert title of its own, because each problem that `homelab doctor` finds already has one. */
   cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
   channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
   restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
@@ -63,24 +69,30 @@ export function kindOfEvent(event: NotificationEvent): EventKind {
   return EVENTS[event]
 }
 
-/** True for the events of the group `failure`: problems and their recoveries. */
+/**
+ * True if an event reports a problem or a recovery. Notification channels subscribe to these events under the group
+ * name `failure`.
+ */
 export function isFailureEvent(event: NotificationEvent): boolean {
   return EVENTS[event].severity !== 'info' || event === 'service_recovered'
 }
 
-/** Groups of events for the `on` setting of a notification channel. */
+/** Named groups of events. A notification channel can subscribe to a whole group in its `on` setting. */
 export const EVENT_GROUPS = dictionary<readonly NotificationEvent[]>({
   all: EVENT_NAMES,
   failure: EVENT_NAMES.filter((event) => isFailureEvent(event)),
   success: EVENT_NAMES.filter((event) => !isFailureEvent(event)),
 })
 
-/** The stage of a problem that a notification reports. `lasts` is a reminder, and `unstable` means that the problem keeps returning. */
+/**
+ * What a notification says about a problem: it has begun (`begins`), is resolved (`ends`), is still ongoing (`lasts`),
+ * or keeps coming back (`unstable`).
+ */
 export type Phase = 'begins' | 'ends' | 'lasts' | 'unstable'
 
 /** One alert for one notification channel. Webhooks, commands and plugins receive these fields as JSON. */
 export interface Notification {
-  /** Stays the same in every delivery attempt, so that receivers can ignore duplicates. */
+  /** The notification's ID. It stays the same in every delivery attempt, so that receivers can ignore duplicates. */
   readonly id: string
   readonly event: NotificationEvent
   readonly severity: Severity
@@ -88,15 +100,21 @@ export interface Notification {
   readonly service: string
   /** The complete body of the alert with its line breaks, including the next step. */
   readonly text: string
-  /** A copy of the last line of `text`, if that line is a next step. */
+  /** The command suggestion from the last line of the alert's `text`, if there is one. */
   readonly nextStep?: string
-  /** Replaces the title of the event. `titleOf` returns the complete title. */
+  /** Replaces the event's default alert title. Use `titleOf` to get the complete title. */
   readonly title?: string
   /** Creation time in ms since 1970. */
   readonly createdAt: number
-  /** Absent for one-time announcements, such as available updates. */
+  /**
+   * Whether the problem has begun, continues or has ended. Absent for one-time announcements, such as available
+   * updates.
+   */
   readonly phase?: Phase
-  /** Notifications with the same phase, event and cause are sent as one message. */
+  /**
+   * The cause of the problem. Notifications are merged into one message if their `phase`, `event` and `cause` all
+   * match.
+   */
   readonly cause?: string
 }
 
@@ -105,9 +123,12 @@ export interface Message {
   readonly id: string
   readonly title: string
   readonly text: string
-  /** The highest severity of the notifications. Channels derive their priority from this field. */
+  /**
+   * The highest severity among the notifications in this message. Notification channels derive the message priority
+   * from it.
+   */
   readonly severity: Severity
-  /** True if a notification has an event of the group `failure`, which includes recoveries. */
+  /** True if the message reports a problem or a recovery from one, as opposed to routine news. */
   readonly problem: boolean
   readonly notifications: readonly Notification[]
   /** Link to the dashboard page of the service, or to the overview. */
@@ -131,7 +152,10 @@ export function byCause<N extends Notification>(notifications: readonly N[]): N[
   return [...groups.values()]
 }
 
-/** Combines notifications into a message. With several causes, the message is a digest that is titled after its most severe alert. */
+/**
+ * Combines notifications into one message. If they have different causes, the message is a digest that takes its title
+ * from the most severe alert.
+ */
 export function messageOf(id: string, notifications: readonly Notification[], timeText = isoTime): Message {
   const severity = highestSeverity(notifications.map((notification) => notification.severity))
   const problem = notifications.some(({event}) => isFailureEvent(event))
@@ -168,7 +192,10 @@ export function nameList(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMED).join(', ')}${more}`
 }
 
-/** Returns the body for notifications with the same cause: their shared lines, the affected names and the first next step. */
+/**
+ * Returns the message body for notifications with the same cause. It consists of the lines that they have in common,
+ * the names of the affected services, and the first suggested command.
+ */
 function textOf(group: readonly Notification[]): string {
   const [first, ...others] = group
   if (first === undefined || others.length === 0) return first?.text ?? ''

@@ -8,17 +8,29 @@ export interface MountedPath {
 
 /** Describes how a NAS system such as Unraid arranges its files. */
 export interface StorageLayout {
-  /** Maps paths that are aliases of the same files, although no symbolic link connects them, to one canonical path. */
+  /**
+   * Returns one canonical path for files that the NAS exposes under several paths. These aliases are not symbolic
+   * links, so they cannot be resolved in the usual way.
+   */
   canonicalPath(path: string): string
-  /** True for a folder that holds the data of all applications. File managers mount it, but keep no data of their own in it. */
+  /**
+   * True for a folder that holds the data of all applications on the NAS. A container that mounts this whole folder,
+   * such as a file manager, keeps no data of its own there.
+   */
   isOverview(path: string): boolean
-  /** Returns the sources of the mounts that are not the application's own data, such as a media library. */
+  /**
+   * Returns the host paths of those container mounts that do not hold the application's own data. An example is a
+   * shared media library.
+   */
   sharedMounts(application: string, mounts: readonly MountedPath[]): string[]
 }
 
-/** The NAS system on which a service runs. It is declared by another service with the same `host`. */
+/**
+ * The NAS system, such as Unraid, on which a service runs. The config file lists the NAS as a service of its own, with
+ * the same `host`.
+ */
 export interface Platform extends StorageLayout {
-  /** Type of the service that declares the NAS system. `server` is that service's name. */
+  /** The service type of the NAS in the config file, such as `unraid`. `server` is the name of that service. */
   readonly type: string
   readonly server: string
 }

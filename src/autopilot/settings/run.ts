@@ -1,8 +1,8 @@
 import type {Failure, FailureKind} from '../../domain/failure.js'
 
 /**
- * The result of a step. `unknown`: the step may or may not have completed, for example after an interruption. `missed`:
- * a host or storage was unreachable or busy, so the step is retried later.
+ * The result of one step of a job. `unknown` means that the step may or may not have completed, for example after an
+ * interruption. `missed` means that a host or storage was unreachable or busy, so the step is retried later.
  */
 export type Outcome = 'failed' | 'missed' | 'ok' | 'unknown'
 

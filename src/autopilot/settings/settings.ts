@@ -30,26 +30,38 @@ export interface ServiceSettings {
   readonly backup: boolean
   /** VMID of the service's guest. If absent, the guest is found by the service name. */
   readonly vmid?: number
-  /** Current name of a guest that was renamed. Only set with `guests: all`. */
+  /** The guest's current name, if it was renamed. Only set if the config file has `guests: all`. */
   readonly guestName?: string
-  /** True for a guest that was deleted. Its backups are kept. Only with `guests: all`. */
+  /** True for a guest that was deleted. Its backups are kept. Only set if the config file has `guests: all`. */
   readonly isGone?: true
   /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is offline for a week. */
   readonly maxAgeMs?: number
   /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
   readonly storage?: string
-  /** Overrides the primary destination. Only set for the internal service that stores the cluster export. */
+  /**
+   * Overrides the primary backup destination. Only set for the internal service that backs up the cluster's
+   * configuration.
+   */
   readonly primary?: BackupSettings
   /** The host on which the service's files are stored. Default: this machine. Not used for guests. */
   readonly host?: RemoteHost
-  /** The NAS system of `host`, if another service declares one. */
+  /**
+   * The NAS system, such as Unraid, that runs on `host`. Only set if the config file lists that NAS as a service of its
+   * own.
+   */
   readonly platform?: Platform
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
   readonly paths: readonly string[]
-  /** Additional folders that a restore in place may write to. They are not backed up. This is `backup_paths` of a libvirt VM. */
+  /**
+   * Additional folders that a restore may write to when it overwrites the original. They are not backed up. For a
+   * libvirt VM, they come from the `backup_paths` setting.
+   */
   readonly restorePaths?: readonly string[]
   readonly exclude: readonly string[]
-  /** Sources of bind mounts that are not backed up. Other mounts inside them still are. Only for `docker`. */
+  /**
+   * Host paths of bind mounts to leave out of the backup. Other mounts below these paths are still backed up. Only for
+   * Docker services.
+   */
   readonly excludedMounts?: readonly string[]
   /**
    * Paths and name patterns of directories whose contents change routinely. They are backed up, but deletions there
@@ -105,7 +117,10 @@ export interface ServiceChecks {
   readonly external?: HealthCheck
   /** Names of the services that this one needs. */
   readonly dependsOn: readonly string[]
-  /** The dependencies without health checks, which `dependsOn` leaves out. */
+  /**
+   * Dependencies of the service that have no health checks. They are left out of `dependsOn`, because their health is
+   * unknown.
+   */
   readonly uncheckedDependencies?: readonly string[]
 }
 
@@ -116,9 +131,9 @@ export interface RestoreTestSettings {
   readonly vmids: VmidSpan
   readonly storage?: string
   readonly targetMs?: number
-  /** How long a test guest is kept after its test, in ms. */
+  /** How long the temporary guest of a restore test is kept after the test, in ms. */
   readonly delayMs: number
-  /** Keep test guests until the next test. */
+  /** Keep the temporary guests of a restore test until the next test. */
   readonly keep: boolean
   readonly onSuccess: boolean
   readonly onFailure: boolean
@@ -136,7 +151,10 @@ export interface MonitoringSettings {
   readonly maintenance: readonly MaintenanceWindow[]
 }
 
-/** How much old data is read again per month: a share of the stored data (1 for all of it), or a number of bytes. */
+/**
+ * How much stored backup data is read back each month to detect damage. Either a fraction of the data (1 for all of it)
+ * or a number of bytes.
+ */
 export type ReadBack = {readonly share: number} | {readonly bytes: number}
 
 export interface BackupSettings {
@@ -158,11 +176,14 @@ export interface BackupSettings {
   readonly retention: Retention
   /** Age of the newest backup at which it becomes a problem, in ms. Default: two intervals of the schedule. */
   readonly maxAgeMs?: number
-  /** How much old data to read back each month to detect damage. Default: all data every 28 days. */
+  /** How much stored backup data to read back each month to detect damage. Default: all data every 28 days. */
   readonly readBack?: ReadBack
   readonly compression: Compression
   readonly compressionLevel?: number
-  /** Algorithm to use if the program for `compression` is not installed. Absent if the user chose the algorithm. */
+  /**
+   * Fallback compression algorithm, used if the program for the default one is not installed. Absent if the user chose
+   * the algorithm explicitly.
+   */
   readonly fallbackCompression?: Compression
   /** Reads the environment variables for restic, such as cloud storage credentials. */
   readonly variables?: () => Result<Readonly<Record<string, string>>, Failure>
@@ -181,13 +202,13 @@ export interface DestinationSettings {
   /** False if retention rules must never delete backups at this destination. */
   readonly prune: boolean
   /**
-   * Set if the destination is configured to refuse deletion, which implies `prune: false`. A probe checks that it
-   * really does.
+   * Set if the destination is configured to refuse deletions. Old backups are then never pruned there. The autopilot
+   * tests that the destination really does refuse.
    */
   readonly isImmutable?: true
   /**
-   * Set for the target of a sync job. The Proxmox Backup Server pulls the copies itself, so the autopilot only scans
-   * them.
+   * Set if the destination is a Proxmox Backup Server that pulls copies with its own sync job. The autopilot only
+   * checks which copies have arrived.
    */
   readonly isSynced?: true
   /** Physical location of the destination, such as `office`. Default: derived from its address. */
@@ -208,14 +229,20 @@ export interface Channel {
   send(message: Message, programs: Programs): Promise<Result<void, Failure>>
 }
 
-/** A cluster address and login that the config file sets directly, instead of naming a context. */
+/**
+ * A cluster address and login that are written directly in the config file, instead of referring to a saved CLI
+ * context.
+ */
 export interface HypervisorLogin {
   readonly endpoints: readonly string[]
   readonly username?: string
   readonly password?: ReadSecret
 }
 
-/** The keys of the `deploy` section. Each one permits a deployed autopilot to perform an operation on guests. */
+/**
+ * The keys of the config file's `deploy` section. Each key allows one operation on guests for an autopilot that was
+ * installed with `autopilot deploy`.
+ */
 export type DeployOption =
   | 'inspect_originals'
   | 'restore_as_new'
@@ -237,8 +264,8 @@ export const DEPLOY_DEFAULTS = {
 export interface AutopilotSettings {
   readonly file: string
   /**
-   * The approved copy of the project. If set, files and plugins must come from this copy, not from the folder of
-   * `file`.
+   * The saved copy of the config folder that the user has approved. If set, files and plugins must be read from this
+   * copy, because the originals may have changed since.
    */
   readonly approved?: ApprovedProject
   readonly context?: string
@@ -267,18 +294,24 @@ export interface AutopilotSettings {
   /** When the daemon sends the weekly summary. Absent if the summary is turned off. */
   readonly summarySchedule?: string
   /**
-   * Set with `guests: all`. Holds the services that the config file lists, and a test for the guests that `except`
-   * excludes.
+   * Set if the config file selects all guests (`guests: all`). Contains the explicitly listed services, and a function
+   * that tells whether the `except` list excludes a guest.
    */
   readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
-  /** The names, VMIDs and selectors of `except`, as they are written in the config file. */
+  /** The guests to exclude (names, VMIDs and selectors), exactly as written under `except` in the config file. */
   readonly except?: readonly (number | string)[]
   readonly services: readonly ServiceSettings[]
-  /** False if `backup.export_cluster` turns the recovery bundle off. */
+  /**
+   * False if the `backup.export_cluster` setting turns off the recovery bundle, which is the backup of the cluster's
+   * configuration.
+   */
   readonly isExportEnabled: boolean
-  /** Set if the recovery bundle includes the system files of the nodes. */
+  /** Set if the recovery bundle (the backup of the cluster's configuration) includes the system files of the nodes. */
   readonly hasSystemFiles?: boolean
-  /** The recovery bundle, with the daily export of the cluster. It is stored like a service, but is not among `services`, and has no status of its own. */
+  /**
+   * The internal service for the recovery bundle, a daily backup of the cluster's configuration. It is stored like any
+   * other service, but is not listed in `services` and has no status of its own.
+   */
   readonly clusterExport?: ServiceSettings
   /** The services that the config file disables with `enabled: false`. */
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
@@ -317,8 +350,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // Another guest may have reused a deleted guest's VMID or name. Guest names cannot contain spaces, so this selector
-  // matches nothing.
+  // For a deleted guest, use a selector that matches nothing, because another guest may have reused its VMID or name.
+  // It matches nothing because guest names cannot contain spaces.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

@@ -4,7 +4,10 @@ import {shellWord} from '../../domain/text/shell-words.js'
 const SUGGESTED =
   /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
 
-/** Adds `--local` to the commands that a text suggests, so that they are not forwarded to the deployed autopilot. */
+/**
+ * Adds `--local` to the commands that a message suggests. They then run on this machine, instead of being forwarded to
+ * the host on which the autopilot is deployed.
+ */
 export function withLocalFlag(text: string): string {
   return text.replaceAll(SUGGESTED, (command) => (command.includes(' --local') ? command : `${command} --local`))
 }

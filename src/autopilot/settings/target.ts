@@ -1,15 +1,21 @@
 import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
-/** Name of the destination that the `backup` section configures. */
+/** Name of the primary backup destination, which is configured in the `backup` section of the config file. */
 export const PRIMARY = 'backup'
-/** Name and type of the service that stores the exports of the cluster. No other service name can start with an underscore. */
+/**
+ * Name and type of the internal service that backs up the cluster's configuration. It cannot collide with a user's
+ * service, because those names cannot start with an underscore.
+ */
 export const CLUSTER_EXPORT = '_cluster'
 const SHARED_DESTINATION = 'shared-destination'
 
-/** A service together with one of its destinations. */
+/** A pair of a service and one of the destinations that store its backups. */
 export interface Target {
-  /** Name of the target in locks, steps and alerts: `photos` for the primary destination, `photos@cloud` for a copy. */
+  /**
+   * Identifies this service and destination in locks, job steps and alerts. For example, `photos` for the primary
+   * destination and `photos@cloud` for a copy.
+   */
   readonly name: string
   readonly service: ServiceSettings
   readonly destination: DestinationSettings
@@ -26,19 +32,22 @@ export function destinationsOf(settings: Destinations): DestinationSettings[] {
   return [primaryDestination(settings), ...settings.copies]
 }
 
-/** Returns the target (service and destination) that receives a service's new backups. */
+/** Pairs a service with its primary destination, which receives its new backups. */
 export function primaryTarget(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
   return {name: service.name, service, destination: primaryDestination({backup: service.primary ?? settings.backup})}
 }
 
-/** Returns the primary targets of all services that have backups, including deleted guests. */
+/** Pairs every service that has backups with its primary destination. Deleted guests are included. */
 export function primaryTargets(settings: Pick<AutopilotSettings, 'backup' | 'services'>): Target[] {
   return settings.services
     .filter(({backup, isGone}) => backup || isGone)
     .map((service) => primaryTarget(settings, service))
 }
 
-/** Returns the targets that receive copies of these services, ordered by destination. */
+/**
+ * Pairs these services with each destination that receives copies of their backups. The pairs are ordered by
+ * destination.
+ */
 export function copyTargets({copies}: Pick<Destinations, 'copies'>, services: readonly ServiceSettings[]): Target[] {
   return copies.flatMap((destination) =>
     services
@@ -47,20 +56,23 @@ export function copyTargets({copies}: Pick<Destinations, 'copies'>, services: re
   )
 }
 
-/** Returns the names of the copy targets that a recovery with these settings would search. */
+/**
+ * Returns a name such as `photos@cloud` for each service and each of its copy destinations. A disaster recovery
+ * searches these for backups.
+ */
 export function copyTargetNames(settings: AutopilotSettings): string[] {
   const services = withExport(settings).filter(({backup}) => backup)
   return copyTargets(settings, services).map(({name}) => name)
 }
 
-/** Returns all targets of a service, the primary one first. */
+/** Pairs a service with each of its backup destinations, the primary one first. */
 export function targetsOf(settings: Destinations, service: ServiceSettings): Target[] {
   return [primaryTarget(settings, service), ...copyTargets(settings, [service])]
 }
 
 /**
- * Returns the service's targets that are listed before this one. If two targets use the same storage, the later one is
- * refused.
+ * Returns the service's destinations that are listed before this one. Used to refuse a destination that points to the
+ * same storage as an earlier one.
  */
 export function targetsBefore(settings: Destinations, target: Target): Target[] {
   const targets = targetsOf(settings, target.service)
@@ -87,9 +99,10 @@ export function isSharedDestination({details}: Failure): boolean {
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
   if (service.name === CLUSTER_EXPORT) return storesFiles(backup)
-  // A guest that overrides `storage` is not backed up to the Proxmox Backup Server that the sync job pulls from.
+  // A sync job only copies backups from the default Proxmox Backup Server. A guest with its own `storage` setting has
+  // no backups there.
   if (isSynced && service.storage !== undefined) return false
-  // A Proxmox storage accepts only the guests of its cluster.
+  // A Proxmox storage can only hold backups of the guests in its cluster.
   return (services?.includes(service.name) ?? true) && (storesFiles(backup) || isInCluster(service))
 }
 
@@ -106,8 +119,8 @@ export function isEncrypted(backup: BackupSettings): boolean {
 }
 
 /**
- * Returns the targets that hold a recovery bundle. The state folder does not count, because it would be lost with this
- * machine.
+ * Returns the destinations that store the recovery bundle (the backup of the cluster's configuration). The local state
+ * folder does not count, because it would be lost with this machine.
  */
 export function bundleTargets(settings: AutopilotSettings): Target[] {
   const {clusterExport: service} = settings
@@ -115,7 +128,7 @@ export function bundleTargets(settings: AutopilotSettings): Target[] {
   return service.primary === undefined ? targetsOf(settings, service) : copyTargets(settings, [service])
 }
 
-/** Returns all services plus the internal service that stores the cluster export. */
+/** Returns all services, plus the internal service that backs up the cluster's configuration. */
 export function withExport({clusterExport, services}: AutopilotSettings): readonly ServiceSettings[] {
   return clusterExport === undefined ? services : [...services, clusterExport]
 }

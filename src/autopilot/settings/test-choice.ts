@@ -4,19 +4,19 @@ export type Priority = (typeof PRIORITIES)[number]
 export interface TestCandidate {
   readonly name: string
   readonly priority: Priority
-  /** Numbers of the rounds in which the service was tested, oldest first. The first round is 0. */
+  /** The rounds of restore tests that included this service, oldest first. Rounds are numbered from 0. */
   readonly rounds: readonly number[]
 }
 
-/** How often services of each priority are tested, relative to each other. */
+/** How often services of each priority get a restore test, relative to each other. */
 const WEIGHTS: Readonly<Record<Priority, number>> = {high: 2, normal: 1, low: 1}
 /** Number of past restore tests per service that are considered when choosing the next services to test. */
 const REMEMBERED = 8
 
 /**
- * Chooses the services for a round of restore tests. Untested services come first; the others rotate according to their
- * priority. With n services and k tests per round, all are tested within n/k rounds, and each is tested again within
- * twice that number (rounded up).
+ * Chooses the services for a round of restore tests. Untested services come first, and the others rotate according to
+ * their priority. With n services and k tests per round, every service gets its first test within n/k rounds (rounded
+ * up). After that, it waits at most twice as long between tests.
  */
 export function chooseForTest(candidates: readonly TestCandidate[], count: number, round: number): string[] {
   const perRound = Math.min(Math.max(1, count), candidates.length)
@@ -25,7 +25,7 @@ export function chooseForTest(candidates: readonly TestCandidate[], count: numbe
   const ranked = candidates.map(({name, priority, rounds}) => {
     const last = rounds.at(-1) ?? -1
     const known = rounds.slice(-REMEMBERED)
-    // Among services that were never tested, those with low priority come last.
+    // Among services that never had a restore test, those with low priority come last.
     if (known.length === 0) return {name, last: PRIORITIES.indexOf(priority), due: Number.NEGATIVE_INFINITY}
     const due = (known[0] ?? 0) + (known.length * all) / perRound / WEIGHTS[priority]
     return {name, last, due: round - last >= longest - 1 ? Number.MIN_SAFE_INTEGER : due}

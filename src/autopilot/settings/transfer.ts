@@ -6,11 +6,14 @@ export interface TransferLabel {
   readonly name: string
   /** What the transfer is doing, such as `backing up`. */
   readonly action: string
-  /** Estimated size of the transfer, for drivers that do not know the total. */
+  /** Estimated size of the data transfer in bytes. Used if the backup backend does not report a total. */
   readonly expectedBytes?: number | undefined
 }
 
-/** The progress of a transfer. It has no sizes while no data moves, such as during a hook. */
+/**
+ * The progress of a data transfer, such as a backup. It has no byte counts while no data is moving, for example while a
+ * hook runs.
+ */
 export interface TransferStatus extends Pick<TransferLabel, 'action' | 'name'> {
   readonly bytes?: number
   readonly totalBytes?: number

@@ -7,8 +7,8 @@ export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
 
 /**
- * Minimum time since an update was first seen before it is installed, in ms. A service's values override those in
- * `updates`.
+ * How long a new version must have been available before it is installed, in ms. The time counts from when the
+ * autopilot first saw it. A service can override the global values.
  */
 interface MinAges {
   readonly minAgeMs?: number
@@ -16,7 +16,7 @@ interface MinAges {
 }
 
 interface UpdateBase extends MinAges {
-  /** False if a Compose project is updated without a backup. */
+  /** False if a Compose project is updated without being backed up first. */
   readonly backup?: boolean
   /** Host on which the update runs, through SSH. Default: the guest, or the host of the service. */
   readonly host?: RemoteHost
@@ -69,23 +69,30 @@ export interface UpdateSchedule extends MinAges {
   readonly schedule: string
   /** How long after its scheduled time a missed update may still start, in ms. */
   readonly windowMs: number
-  /** How long the snapshots or images from before a successful update are kept. */
+  /** How long to keep the rollback snapshots or Docker images after a successful update, in ms. */
   readonly keepMs: number
 }
 
-/** Returns the `min_age` of a service in ms; 0 if it has none. */
+/**
+ * Returns how long a service waits before it installs a new version (the `min_age` setting), in ms. Returns 0 if it
+ * does not wait.
+ */
 export function minAgeOf(update: UpdateSettings | undefined, defaults: MinAges): number {
   return update?.minAgeMs ?? defaults.minAgeMs ?? 0
 }
 
-/** True for an update script without a `check` command, whose available updates cannot be listed in advance. */
+/**
+ * True if a service is updated by a script that has no `check` command. Its available updates then cannot be listed in
+ * advance.
+ */
 export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
   return (update?.strategy === 'script' || update?.strategy === 'helper-script') && update.check === undefined
 }
 
 /**
- * Why an update is not installed normally. `half-installed`: the package needs repair. `out of reach`: a package source
- * was unreachable, so updates may be missing. `waiting`: the version is newer than `min_age`.
+ * Why an update cannot simply be installed. `half-installed` means that the package needs repair. `out of reach` means
+ * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
+ * than the `min_age` setting allows.
  */
 export type UpdateState =
   | 'half-installed'
@@ -106,7 +113,10 @@ export interface AvailableUpdate {
   readonly reason?: string
   /** Set if the package manager classifies the update as a security update. */
   readonly isSecurity?: true
-  /** When a waiting update will be old enough, in ISO 8601. Absent if its age is unknown. */
+  /**
+   * When a postponed update will have reached its minimum age and may be installed, in ISO 8601. Absent if its age is
+   * unknown.
+   */
   readonly waitingUntil?: string
   /** ID of the available Docker image. */
   readonly imageId?: string
@@ -123,13 +133,13 @@ export interface Sighting {
 export interface AgeRule extends Required<MinAges> {
   /** The current time, in ms since 1970. */
   readonly now: number
-  /** The first-seen times of versions, as recorded by the previous update check. */
+  /** When each available version was first seen, as recorded by the previous update check. */
   readonly sightings: readonly Sighting[]
 }
 
 export interface AgedUpdates {
   readonly updates: readonly AvailableUpdate[]
-  /** The new first-seen times of versions, which replace the recorded ones. */
+  /** When each available version was first seen. These times replace those recorded by the previous update check. */
   readonly sightings: readonly Sighting[]
 }
 
@@ -153,7 +163,7 @@ export interface Applied {
   readonly updates?: readonly AvailableUpdate[]
   /** True if the system has to be restarted to complete the update. */
   readonly needsRestart?: boolean
-  /** True if a script has reported that there was nothing to install. */
+  /** True if the update script reported that there was nothing to install. */
   readonly isUnchanged?: boolean
 }
 
@@ -161,15 +171,18 @@ export interface Applied {
 export interface Installer {
   /** Lists the updates that the package sources or registries offer, without installing anything. */
   available(): Promise<Result<readonly AvailableUpdate[], Failure>>
-  /** Marks the available updates that are newer than `min_age` as waiting. */
+  /** Marks available updates as `waiting` if they are more recent than the `min_age` setting allows. */
   applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>>
   /**
    * Installs the updates.
-   * @param again true if an interrupted attempt of the run may already have started this
+   * @param again true if an earlier, interrupted attempt may already have started installing them
    * @param only the versions that may be installed; by default, the newest ones
    */
   apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
-  /** How long to retry a failing `probe`, in ms. Default: as long as health checks are retried. */
+  /**
+   * How long to retry the readiness check (`probe`) after an update, in ms. Default: as long as health checks are
+   * retried.
+   */
   readonly probeTimeoutMs?: number | undefined
   /**
    * Checks that the service is ready for its health checks after an update, for example that its guest has restarted.
@@ -180,8 +193,8 @@ export interface Installer {
 /** Creates rollback points for updates, and rolls back to them. */
 export interface RollbackProvider {
   /**
-   * Creates a rollback point, or returns the one that this run already created. Returns undefined if the service cannot
-   * have one.
+   * Creates a rollback point before an update, or returns the one that this update run already created. Returns
+   * undefined if the service does not support rollback points.
    */
   createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>>
   rollBack(to: RollbackPoint): Promise<Result<void, Failure>>

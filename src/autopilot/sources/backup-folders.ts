@@ -27,9 +27,9 @@ function addressOf(backup: BackupSettings): string | undefined {
 }
 
 /**
- * Returns every path that leads to a backup folder, so that backups can exclude them. If such a folder also contains
- * files of the service, only its subfolder for that service is excluded. Fails with `config-invalid` if the backups
- * would be stored among those files.
+ * Returns the backup destination folders to exclude, so that a backup never contains other backups. This includes paths
+ * that reach them through symbolic links. If a destination also holds files of the service, only the subfolder with
+ * that service's backups is excluded. Fails with `config-invalid` if the service's files are in that subfolder.
  */
 export function excludedFolders(
   {name}: Pick<ServiceSettings, 'name'>,
@@ -64,7 +64,10 @@ function realPath(file: string): string {
   }
 }
 
-/** Returns the user's own files in the backup folders below `paths`. They are excluded together with those folders. */
+/**
+ * Finds user files that are stored in a backup destination folder below `paths`. They are not backed up, because
+ * destination folders are excluded.
+ */
 export function filesBesideBackups(
   paths: readonly string[],
   folders: readonly string[],

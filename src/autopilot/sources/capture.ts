@@ -24,8 +24,9 @@ import {removeLeftovers} from './temporary.js'
 type Use<T> = (payload: Payload) => Async<T>
 
 /**
- * Returns the capturer of a service that is backed up as files. A capture fails only if the files cannot be read: with `not-found`
- * for a missing path, and with `unreachable` for an offline host. Anything suspicious is reported in the components instead.
+ * Returns the backup implementation for a service that consists of files. It fails only if the files cannot be read:
+ * with `not-found` for a missing path, and with `unreachable` for an offline host. Lesser problems are recorded with
+ * the affected path or database.
  */
 export function fileCapturer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Capturer {
   const {programs} = autopilot
@@ -82,14 +83,14 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     })
   }
 
-  /** Passes the files to `use` in every form that is available. */
+  /** Passes the files to `use`, which can read them as a tar stream or, where possible, one by one. */
   function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>): Async<T> {
     const payload = payloadOf(service, files, selection, overlay, programs)
     if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
     return safeTry(async function* () {
       const used = await use(payload)
-      // Check the paths again afterwards. A path that disappears during a file-by-file backup causes only a warning,
-      // and none with restic 0.14.
+      // Check that the paths still exist after the backup. If one disappears during a file-by-file backup, that causes
+      // only a warning, and none at all with restic 0.14.
       const checked = await checkPaths(service, selection.paths, programs)
       if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
       return used
@@ -116,8 +117,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 }
 
 /**
- * Merges the components of a capture. A path that holds only a dumped database may be empty in the backup; if its disk
- * is gone, the database is reported as missing.
+ * Combines the backup's entries for paths and for databases. A path that holds only a database may be empty in the
+ * backup, because a dump replaces its files. If its disk is gone, the database is reported as missing instead.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

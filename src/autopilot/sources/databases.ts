@@ -25,8 +25,8 @@ import type {Selection} from './selection.js'
 import {temporaryFolder} from './temporary.js'
 
 /**
- * Shell script that creates the private staging folder `$1`, and deletes the folders that killed backups of the service
- * left more than a day ago.
+ * Shell script that creates the private staging folder `$1`. It also deletes this service's staging folders that are
+ * over a day old, which are leftovers of killed backups.
  */
 const NEW_STAGE = `find "\${1%/*}" -maxdepth 1 -user "$(id -u)" -name "homelab-*-\${1#*homelab-*-*-*-}" -mmin +1440 -exec rm -rf {} +
 rm -rf "$1" && mkdir -m 700 "$1"`
@@ -47,8 +47,8 @@ export interface WithDatabases<T> {
 }
 
 /**
- * Returns how the databases of a service would be captured now. Fails with `config-invalid` or `not-found` if a
- * configured database is not among its files, and like `findDatabases`.
+ * Predicts the backup method for each database of a service. Fails with `config-invalid` or `not-found` if a configured
+ * database is not among its files, and like `findDatabases`.
  */
 export function databasePlans(sources: Sources): Async<DatabasePlan[]> {
   const {programs, service} = sources
@@ -57,8 +57,8 @@ export function databasePlans(sources: Sources): Async<DatabasePlan[]> {
 }
 
 /**
- * Captures the databases and the metadata of a service into a temporary folder on its host, and passes that folder to
- * `use` as an overlay. Fails with `not-found` if a configured database is missing.
+ * Writes a service's database dumps and metadata to a temporary folder on its host. Passes that folder to `use`, which
+ * adds it to the backup. Fails with `not-found` if a configured database is missing.
  * @param previous the components of the previous backup; absent before the first one
  */
 export function withDatabases<T>(
@@ -87,8 +87,8 @@ export function withDatabases<T>(
   }
 
   /**
-   * Passes the files to `use`. If `consistency` is set and no database is known, every file is treated as a possible
-   * database file.
+   * Passes the files to `use` if no database was found. With the `consistency` setting, the service is paused or
+   * stopped meanwhile, because any file could belong to an undetected database.
    */
   function read(overlay: Overlay): Async<T> {
     return safeTry(async function* () {

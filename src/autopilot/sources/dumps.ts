@@ -31,14 +31,15 @@ const PRINT = String.raw`-type f -printf '%T@ %s %D:%i %p\0' 2>/dev/null; true`
 /** Prints the files that match a find expression. */
 const FIND = `find "$@" ${PRINT}`
 /**
- * Prints the files that a hook may have written by mistake: those in its working directory, in the home folder and in the arguments.
+ * Shell script that finds dumps that a hook may have written to the wrong folder. It prints recent files in the hook's
+ * working directory, in the home folder, and in the paths given as further arguments.
  * $0: the working directory, or a file in it, $1: minimum modification time
  */
 const FIND_MISPLACED = `cd "$0" 2>/dev/null || cd "\${0%/*}"; since=$1; shift
 find "$(pwd -P)" "$HOME" "$@" -maxdepth 1 -newermt "@$since" -size +0 ${PRINT}`
 /**
- * Shell script that waits a second, and then prints the inodes that are open for writing and the files in its
- * arguments.
+ * Shell script that helps detect files that are still being written. After one second, it prints the inodes of all
+ * files open for writing, and the current state of the files in its arguments.
  */
 const FIND_AGAIN = String.raw`sleep 1
 find /proc/[0-9]*/fd -maxdepth 1 -type l -perm -200 -exec stat -L --printf '%d:%i\0' {} + 2>/dev/null
@@ -46,12 +47,17 @@ find "$@" -maxdepth 0 ${PRINT}`
 
 /** The most that Linux's clock for file times lags behind the real time. */
 const TICK_SECONDS = 0.01
-/** How far the clock of a file server may lag behind. This tolerance applies only to known dumps. */
+/**
+ * How far a file server's clock may lag behind when deciding whether a dump is fresh. Applies only to dumps seen in
+ * earlier backups.
+ */
 const CLOCK_TOLERANCE_SECONDS = 60
 /** Limits the files that are examined if a hook exports thousands of them, because each file costs a few processes. */
 const MAX_NAMED_FILES = 500
 const MAX_OTHER_FILES = 100
-/** With more dumps than this in one folder, each is probably a single table, and they form one component. */
+/**
+ * If a folder has more dump files than this, they are tracked as one group, because each is probably a single table.
+ */
 const MAX_DUMPS_PER_FOLDER = 10
 
 interface File extends FoundFile {
@@ -69,14 +75,14 @@ export interface DumpContext {
   /** The host's time at the start of `pre`, in seconds since 1970. */
   readonly startedAt: number
   readonly hookFolder: string | undefined
-  /** The receipts of earlier backups, newest first. */
+  /** The records of the service's earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
 }
 
 /**
- * Returns a component for each dump that the `pre` hook has written, now or for earlier backups. Dumps are recognized
- * by their contents, and read completely on the host. A damaged, empty or stale dump has a `problem`. Fails only if the
- * host cannot run a program.
+ * Finds and checks the database dumps that a service's `pre` hook has written, for this backup or earlier ones. Dumps
+ * are recognized by their contents, and read completely on the host. A damaged, empty or stale dump gets a `problem`.
+ * Fails only if the host cannot run a program.
  */
 export function dumpComponents(
   {host}: ServiceSettings,
@@ -132,15 +138,15 @@ export function dumpComponents(
       const isInExcludedPath = (file: string): boolean => selection.excludedPaths.some((path) => isWithin(file, path))
       if (paths.length === 0 || selection.exclude.length === 0)
         return ok(paths.filter((file) => isInExcludedPath(file)))
-      // Exit code 2 means that a file has vanished, which is no reason to stop the backup.
+      // Ignore exit code 2, which only means that a file was deleted during the scan.
       const listed = yield* await programs.run(listingProgram({...selection, host}, paths), {accepted: [0, 1, 2]})
       return ok(paths.filter((file) => isInExcludedPath(file) || !isListed(file, listed)))
     })
   }
 
   /**
-   * Checks dumps for damage. A file that is still being written is attributed to the application, unless the `pre` hook
-   * is known to write it.
+   * Checks dump files for damage. A file that is still being written is assumed to be application data and not a dump,
+   * unless the `pre` hook wrote it in earlier backups.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -164,8 +170,8 @@ export function dumpComponents(
   }
 
   /**
-   * Returns the dumps that a hook wrote outside the backed-up paths. If the backup has a dump, a new one elsewhere
-   * counts as an intermediate file.
+   * Finds dumps that a hook wrote outside the backed-up paths, probably by mistake. If the backup does contain a dump,
+   * new dumps elsewhere are assumed to be intermediate files.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -224,14 +230,14 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
   const sharedName = ({name}: Dump): string => `${posix.dirname(name)}/*${posix.extname(name)}`
   return dumps.map((dump) => {
     const siblings = dumps.filter((other) => sharedName(other) === sharedName(dump))
-    // Group dumps only if they have an extension, because the shared name pattern would otherwise match every file in
+    // Group dump files only if they have an extension. Without one, the group's name pattern would match every file in
     // the folder.
     const isShared = siblings.length > MAX_DUMPS_PER_FOLDER && posix.extname(dump.name) !== ''
     return isShared && dump.known === undefined ? {...dump, name: sharedName(dump)} : dump
   })
 }
 
-/** Makes a dump mandatory if it is itself a backed-up path, so that it cannot disappear unnoticed. */
+/** Marks a dump as required if it is itself one of the backed-up paths, so that its disappearance is reported. */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component
 }

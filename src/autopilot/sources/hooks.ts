@@ -12,8 +12,10 @@ export const COMMAND_MS = 3_600_000
 const THAW_MS = 2 * 3_600_000
 
 /**
- * Runs `pre`, freezes the service and calls `read`. Then thaws it and runs `post`, even after a failure or an interrupt.
- * @param read receives the host's time at the start of `pre`, in seconds since 1970, or undefined if there is no such hook
+ * Runs the `pre` hook, freezes the service's files, and calls `read`. Then unfreezes them and runs the `post` hook,
+ * even after a failure or Ctrl-C.
+ * @param read receives the host's time at the start of `pre`, in seconds since 1970, or undefined if there is no such
+ * hook
  */
 export function withHooks<T>(
   service: ServiceSettings,

@@ -12,8 +12,8 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * Paths in the backup that are skipped on purpose, except for any `roots` inside them. `start` returns a warning for
-   * each.
+   * Paths in the backup that are skipped on purpose, each with a warning. Restored folders inside them are not
+   * affected.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
@@ -40,15 +40,18 @@ export interface ServiceFiles {
    * from the backup. Default: `paths`.
    */
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
-  /** Default paths that may be empty or disappear without a finding. */
+  /** Default backup paths that may be empty or disappear without causing a warning. */
   readonly optionalPaths?: readonly string[]
   /** Returns warnings about data that a backup of `paths` may lack. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
-  /** True if a destination may read the discovered `paths` without tar. That is always allowed for `backup_paths`. */
+  /**
+   * True if a destination such as restic may read the auto-detected paths directly, instead of through tar. Paths from
+   * the `backup_paths` setting can always be read directly.
+   */
   readonly allowsDirectRead?: boolean
   /** True if the files are disk images. They are large and change daily, so a stream is cheaper than reading them one by one. */
   readonly hasDiskImages?: boolean
-  /** Path of an SQLite database that is always in use. It must not disappear from the backups. */
+  /** Path of an SQLite database that the service always has. A backup without it is reported as a problem. */
   readonly database?: string
   /** Returns the hint for a backup that contains files outside of `restorable`. */
   foreignHint?(service: ServiceSettings): string
@@ -64,8 +67,9 @@ export interface ServiceFiles {
   /** Returns the files, by name, that describe the service in `METADATA_FOLDER` of its backup. */
   describe?(service: ServiceSettings, programs: Programs): Async<ReadonlyMap<string, string>>
   /**
-   * Prepares a restore in place from the files of `describe`, without stopping or overwriting anything. Replaces `restorable`.
-   * @param storedPaths the components in the receipt of the backup
+   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. If this is
+   * defined, `restorable` is not used.
+   * @param storedPaths the paths that the backup lists as its contents
    */
   prepareRestore?(
     service: ServiceSettings,

@@ -13,7 +13,7 @@ import type {Selection} from './selection.js'
 const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
 /** System folders with programs. Symbolic links into them do not point to a service's data, and are not reported. */
 const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
-/** If there are more paths than this, their parent folders are reported instead. */
+/** If more paths than this are missing from a backup, the warning names their parent folders instead. */
 const MAX_PATHS = 5
 const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
 

@@ -13,8 +13,8 @@ import {tarStream} from './tar-stream.js'
 export interface Overlay {
   readonly folder: string
   /**
-   * The staged files and directories, none inside another. Each replaces the original at its path, and exclusions do
-   * not apply to them.
+   * The temporary copies and dumps to add to the backup, none inside another. Each replaces the original at its path,
+   * and exclude patterns do not apply to them.
    */
   readonly paths: readonly string[]
   /** Original files and directories to omit from the backup. Each is a backed-up path or lies below one. */
@@ -26,7 +26,10 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
   return host === undefined && (paths.length > 0 || files.allowsDirectRead === true)
 }
 
-/** Returns the selected files, with the overlay applied, in every form that is available. Nothing is read yet. */
+/**
+ * Offers the files to back up to a destination, as a tar stream or, where possible, one by one. Temporary database
+ * copies replace their originals. Nothing is read yet.
+ */
 export function payloadOf(
   service: ServiceSettings,
   files: ServiceFiles,

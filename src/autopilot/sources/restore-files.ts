@@ -32,7 +32,10 @@ export interface RestoredFiles extends Report {
   readonly service: string
   readonly backup: string
   readonly time: string
-  /** Origin of a backup that belongs to something else: `another computer (attic)`. */
+  /**
+   * Where the backup came from, if this service on this machine did not make it. For example: `another computer
+   * (attic)`.
+   */
   readonly from?: string
   /** Folder with the restored files. After a restore in place, it is `path`, or `/` if everything was restored. */
   readonly target: string
@@ -163,7 +166,10 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
   })
 }
 
-/** Fails with `refused` if the chosen path neither lies within a folder of the service nor contains one. */
+/**
+ * Fails with `refused` if the path requested for a partial restore is unrelated to the service's folders: neither
+ * inside one, nor a parent of one.
+ */
 function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
   const hint = 'Restore it to another folder with --to DIR'
   if (isWithin(chosen, METADATA_FOLDER))
@@ -180,7 +186,7 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
   const what = part === undefined ? id : `${part.path} from ${id}`
   const done = `${service.name}: ${undo === undefined ? 'restored' : 'undid the restore of'} ${what}`
   return safeTry(async function* () {
-    // Check the request again, because a recorded restore may run long after it was planned.
+    // Validate the restore request again, because a queued or resumed restore may run long after it was planned.
     yield* checkRequest(context, request)
     if (target === undefined) {
       const outcome = yield* restoreInPlace(context, request)

@@ -31,8 +31,8 @@ export function parentsOf(file: string): string[] {
 }
 
 /**
- * Saves the archive of one file or folder to a temporary file, so that `use` can check and extract it without reading
- * the backup twice. An archive that would fill the disk is streamed instead. Fails like `tryFiles`, or with the failure
+ * Saves one file or folder from a backup to a temporary tar file, so that `use` can check and extract it without
+ * downloading it twice. If it would fill the disk, it is streamed instead. Fails like `tryFiles`, or with the failure
  * of the stream or of `use`.
  */
 export function withLocalCopy<T>(

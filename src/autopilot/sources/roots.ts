@@ -33,8 +33,8 @@ export interface Roots {
 }
 
 /**
- * Returns a component for each backed-up path, and for each disk mounted below one, since such a disk can go missing
- * separately. Fails like `Programs.run`.
+ * Returns an entry in the backup's list of contents for each backed-up path. Each disk mounted below such a path gets
+ * its own entry, because it can go missing separately. Fails like `Programs.run`.
  * @param previous the components of the previous backup
  */
 export function rootComponents(
@@ -60,8 +60,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // The target of a symbolic link is tracked through the link's component, because the link may point elsewhere
-      // later.
+      // Track a symbolic link's target under the name of the link. Otherwise, pointing the link elsewhere would look
+      // like a lost path.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
@@ -88,7 +88,7 @@ export function rootComponents(
   })
 }
 
-/** True if a component has ever had files. It is then reported when empty, even after many empty backups. */
+/** True if a backed-up path has ever contained files. If so, every backup in which it is empty reports that. */
 export function wasUsed(name: string, previous: readonly Component[]): boolean {
   const component = previous.find((candidate) => candidate.name === name && candidate.leftOut === undefined)
   return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)

@@ -10,17 +10,18 @@ import type {ServiceFiles} from './kind.js'
 import {mirrorFolder} from './temporary.js'
 
 /**
- * Walks the files once. Prints the targets of symbolic links, and the signing keys with the tag `key`. Comparing inodes finds the
- * key behind hard links and bind mounts, too.
- * $0: path pattern of keys, $1: the key of this installation, if it is on that host, other arguments: start of a find command
+ * Shell script that scans the files to back up. It prints the targets of symbolic links, and any backup signing keys,
+ * tagged `key`. It compares inodes, so it also finds the key behind hard links and bind mounts.
+ * $0: path pattern of keys, $1: the key of this installation, if it is on that host, other arguments: start of a find
+ * command
  */
 const SCAN = `key=$1; shift
 if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
- * Path patterns for the signing keys of other installations. The config folder of a remote host is unknown, and that
- * host may run this very installation.
+ * Path patterns that match backup signing keys in any config folder. The exact folder on a remote host is unknown, and
+ * that host could even be this machine.
  */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
@@ -50,7 +51,7 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     const excluded = yield* excludedFolders(service, paths, folders)
     const keyFile = isLocal ? installation.keyFile : undefined
 
-    // Wildcards match differently in find, so only plain paths are skipped.
+    // Skip only exclude patterns without wildcards in this scan, because find and tar match wildcards differently.
     const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
@@ -60,8 +61,8 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     // Exclude the signing key even if the scan did not find it, because the first backup of another service may create
     // it afterwards.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
-    // Exclude the restic mirrors, whose placeholders look like files full of zeros. A remote host may be this machine
-    // under another name.
+    // Exclude the local cache of remote files that is kept for restic. Its placeholder files would be backed up as
+    // zeros. Do this for remote hosts too, because one may be this machine under another name.
     const mirrors = mirrorFolder(installation.cacheFolder)
     const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
     const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))

@@ -15,14 +15,15 @@ import {tarStream} from './tar-stream.js'
 import {discardFolder, emptyFolder} from './temporary.js'
 
 /**
- * If a plugin writes more entries than this, they are probably items of user data, which may be deleted without a
- * finding.
+ * If a plugin writes more top-level files than this, they are probably individual items of user data. Their
+ * disappearance then causes no warning.
  */
 const MAX_FIXED_ENTRIES = 20
 
 /**
- * Captures a service that writes its files into a temporary folder, as plugins do. Each top-level entry is a component.
- * Fails with `task-failed` if the files cannot be read, like `emptyFolder`, or with the failure of `write` or `use`.
+ * Backs up a service that exports its files into a temporary folder, as plugins do. Each top-level file or folder is
+ * tracked separately. Fails with `task-failed` if the files cannot be read, like `emptyFolder`, or with the failure of
+ * `write` or `use`.
  */
 export function captureStaged<T>(
   service: ServiceSettings,

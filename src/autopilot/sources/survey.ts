@@ -11,7 +11,10 @@ import {selectFiles} from './selection.js'
 /** Matches a line of `tar --verbose`: `-rw-r--r-- root/root 42 2026-01-31 03:30:00.123456789 ./etc/hosts` */
 const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* +(\.\/.+)$/
 const LISTING = ['--verbose', '--verbose', '--full-time', '--utc', '--quoting-style=escape']
-/** A sample consists of this many groups of adjacent files, because adjacent files are often similar. */
+/**
+ * The number of groups of adjacent files that are sampled to estimate a backup's size. Groups are used because adjacent
+ * files are often similar.
+ */
 const SAMPLE_RUNS = 16
 
 interface ListedFile extends SurveyedFile {

@@ -60,7 +60,7 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
   const failed = failureOfProgram(program, ended, TAR_ACCEPTED)
   if (failed !== undefined) return err(failed)
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')
-  // Even an empty folder produces an entry, so an archive without entries cannot be a backup of the source.
+  // Reject a tar archive with no entries. Even an empty folder produces one entry, so something must have gone wrong.
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')
   if (stored.isErr()) return err(stored.error)
   return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])

@@ -17,7 +17,9 @@ export function temporaryFolder(run: string, service: string): string {
   return `${TEMPORARY}/homelab-${run}-${service}`
 }
 
-/** Returns the folder in which destinations keep local mirrors of the files of services. It is never backed up. */
+/**
+ * Returns the cache folder for local copies of services' files, from which restic reads them. It is never backed up.
+ */
 export function mirrorFolder(cacheFolder: string | undefined): string | undefined {
   return cacheFolder === undefined ? undefined : path.join(cacheFolder, 'mirrors')
 }
@@ -61,7 +63,7 @@ export async function discardFolder(folder: string, programs: Programs): Promise
   await removeFolder(folder, programs).catch(() => {})
 }
 
-/** Deletes the temporary folders that killed backups left on this machine. Never fails. */
+/** Deletes leftover temporary folders of killed backups on this machine. Never fails. */
 export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' | 'runs'>): Promise<void> {
   for (const name of await fs.promises.readdir(TEMPORARY).catch(() => [])) {
     const run = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})-/.exec(name)?.[1]

@@ -64,7 +64,10 @@ export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, program
   return new ResultAsync(pipe())
 }
 
-/** True if a read failed because of the replica or its destination, so that another replica may work. */
+/**
+ * True if reading a backup failed because of the stored copy or its destination. A copy at another destination may then
+ * still work.
+ */
 export function isReplicaAtFault({isUnreadable, kind}: ReadFailure): boolean {
   return kind === 'check-failed' || isUnreadable === true
 }

@@ -7,7 +7,8 @@ import {formatSize} from '../../domain/text/size.js'
 import {mountedShare, shareMount} from '../settings/location.js'
 
 /**
- * Returns the `fstab` mount point that should hold a folder if it is not mounted, and undefined otherwise.
+ * Detects a folder whose disk is not mounted. Returns the mount point that /etc/fstab lists for it, or undefined if
+ * nothing is missing.
  * @param fstab the contents of /etc/fstab
  * @param mounts the contents of /proc/mounts, which has the same format
  */
@@ -30,8 +31,8 @@ export function missingDisks(fstab: string, mounts: string): string[] {
 }
 
 /**
- * Filesystem types whose mount source can be any name. Other real filesystems have a device path or network address as
- * their source.
+ * Filesystem types that store real data although their mount source is an arbitrary name, such as a ZFS dataset. Other
+ * disks and shares are recognized by a device path or network address.
  */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
@@ -90,7 +91,10 @@ export function freeBytes(root: string): number | undefined {
   }
 }
 
-/** Safety factor for the free space check: the next backups may be this many times as large as the last ones. */
+/**
+ * Safety factor for the free space check. The check assumes that the next backups are larger than the last ones by this
+ * factor.
+ */
 const GROWTH = 1.1
 /** Minimum fraction of free disk space for a restic repository, since the size of its next backup is unknown. */
 const MIN_FREE_SHARE = 0.05
@@ -110,12 +114,12 @@ export function lowSpaceProblem(root: string, newest: readonly string[] | undefi
       ? undefined
       : `almost full: ${formatSize(free)} are free, and the last backups took ${formatSize(needed)}`
   } catch {
-    // Ignore a missing folder here, because the next backup reports it.
+    // The free space check ignores a missing backup folder, because the next backup reports it.
     return undefined
   }
 }
 
-/** Returns the size of all files of an archive. */
+/** Returns the total size of the files that make up a backup archive, in bytes. */
 function sizeOf(archive: string): number {
   const folder = path.dirname(archive)
   const files = fs.existsSync(folder) ? fs.readdirSync(folder) : []
@@ -155,7 +159,10 @@ function mountTable(): string {
   }
 }
 
-/** True if two folders or URLs are the same. The folders do not have to exist yet, but the first one must respond. */
+/**
+ * True if two folders or URLs refer to the same location. The folders do not have to exist yet. The first folder must
+ * not be on a hung network share, because it is accessed.
+ */
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')

@@ -4,8 +4,9 @@ const RECEIPT = `json_patch('{}', json_object(
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
 /**
- * SQL that converts an old backup state to observations. An empty `trace` marked a modified backup, which gets no
- * observations so that it is verified again.
+ * SQL that converts a backup's verification status from the old table into a list of check results. In the old table,
+ * an empty `trace` column meant that the backup was modified. Such a backup gets an empty list, so that it is verified
+ * again.
  */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(
@@ -15,15 +16,15 @@ const OBSERVATIONS = `case
     'kind', 'read', 'at', checked_at, 'sizeBytes', size_bytes, 'checksum', checksum, 'fingerprint', trace))) end`
 
 /**
- * SQL that derives a backup's address. A Proxmox volume ID starts with its storage name. Other copies had no recorded
- * address, so their first scan fills it in.
+ * SQL that derives where a backup is stored. A Proxmox volume ID starts with the name of its storage. Other backups had
+ * no recorded address, so the next scan of their destination fills it in.
  */
 const ADDRESS = `case
   when id glob '*:backup/*' then 'storage ' || substr(id, 1, instr(id, ':') - 1)
   else coalesce((select place from places where places.service = backups.service order by rowid desc limit 1), '') end`
 
 /**
- * Migrates the old `backups` table to the catalog tables. The old table recorded copies under the name
+ * Migrates the old `backups` table to the tables of the backup catalog. The old table recorded copies under the name
  * `service@destination`.
  */
 export const CATALOG_MIGRATION = `

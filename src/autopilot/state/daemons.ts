@@ -17,11 +17,14 @@ export interface RunningDaemon {
   readonly processId: number
   /** Path of the daemon's config file. */
   readonly file: string
-  /** Undefined until the daemon has opened its port. */
+  /** The address of the daemon's dashboard. Undefined until the daemon has opened its port. */
   readonly dashboard: DashboardAddress | undefined
 }
 
-/** Records the daemon of a state database. A record counts only while its process is alive, so a crash leaves no stale lock. */
+/**
+ * Records which daemon process uses the state database. A record counts only while its process is alive, so a crash
+ * leaves no stale lock.
+ */
 export class DaemonRecords {
   constructor(
     private readonly database: Database,

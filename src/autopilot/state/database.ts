@@ -60,8 +60,8 @@ const MIGRATIONS = [
   `alter table backups add column parts text;
    update backups set state = case state when 'proven' then 'verified' when 'doubtful' then 'unverified' else state end;
    create table looks (service text primary key, at integer not null, problem text) strict;`,
-  // Identify monitored items by kind and key instead of by name: `storage local on pve1` becomes the storage
-  // `pve1/local`.
+  // Migration: identify monitored items by kind and key instead of by display name. For example, `storage local on
+  // pve1` becomes kind `storage` and key `pve1/local`.
   `create table monitored (
      id integer primary key, kind text not null, key text not null, state text not null, since integer not null,
      checked_at integer not null, count integer not null, problem text, cause text, cause_key text, response_ms integer,
@@ -72,11 +72,12 @@ const MIGRATIONS = [
    alter table monitored rename to health;`,
   `alter table backups add column trace text;
    alter table backups add column problem text;`,
-  // A restic snapshot's ID is its checksum, so fill the new column from it.
+  // Migration: add a checksum column for backups. For restic snapshots, copy it from the ID, because the ID is a
+  // checksum.
   `alter table backups add column checksum text;
    update backups set checksum = id where length(id) = 64 and id not glob '*[^0-9a-f]*';`,
-  // Track alerts as ongoing problems instead of single events. The last notification about each subject becomes its
-  // current state.
+  // Migration: track alerts as ongoing problems instead of single events. The current state of each problem is taken
+  // from the last notification about it.
   `alter table outbox add column phase text;
    alter table outbox add column cause text;
    alter table outbox add column subject text;
@@ -98,8 +99,8 @@ const MIGRATIONS = [
    create table templates (file text primary key, vmids text not null) strict;`,
   CATALOG_MIGRATION,
   `alter table outbox add column title text;`,
-  // Index check results by period: an index that starts with the service makes each round of checks write one page per
-  // service.
+  // Migration: index health check results by time period first. With the service first, each round of checks had to
+  // write one database page per service.
   `drop index results_by_health;
    drop index hours_by_health;
    create index results_by_period on results (time / 600000, health, time, response_ms);`,
@@ -107,7 +108,7 @@ const MIGRATIONS = [
   `alter table daemons add column dashboard text;`,
   `alter table outbox add column severity text;
    alter table outbox add column next_step text;`,
-  // Two monitored subjects got clearer names. Their open alerts are stored under the name.
+  // Migration: two monitored items were renamed. Open alerts are stored by name, so rename those too.
   `update subjects set name = 'heartbeat URL' where key = 'health address for heartbeats';
    update subjects set name = 'config' || substr(name, 10) where key glob 'health autopilot file *';
    update outbox set subject = (select 'health ' || name from subjects where key = outbox.subject)
@@ -117,7 +118,10 @@ const MIGRATIONS = [
 
 const HOUR_MS = 3_600_000
 const FILE = 'autopilot.db'
-/** How long a statement waits for another process's transaction. A process that can continue in memory gives up earlier. */
+/**
+ * How long an SQL statement waits for another process's transaction. A process that can fall back to an in-memory
+ * database waits less.
+ */
 const BUSY_MS = {withoutFallback: 10_000, withFallback: 5000, reconnect: 200}
 
 /** An error thrown by SQLite itself, as opposed to one thrown by the code inside a transaction. */
@@ -134,7 +138,10 @@ interface Connection {
   readonly damaged?: string | undefined
   /** Why the database file cannot be used. Only set while the database is in memory. */
   readonly outage?: string
-  /** The rows that the in-memory copy started with, used to find its changes later. */
+  /**
+   * The initial rows of the in-memory database. They are compared with its later rows to find the changes to write back
+   * to disk.
+   */
   readonly baseline?: Contents
 }
 
@@ -152,9 +159,10 @@ export class Database {
   ) {}
 
   /**
-   * Opens the database in a folder. Fails with `not-supported` if Node has no SQLite.
-   * @param onFallback if given, the database continues in memory after any error, and this is called once per outage.
-   * Without it, opening fails with `not-supported` (file from a newer version) or `unexpected`, and statements throw.
+   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite.
+   * @param onFallback if given, any database error causes a switch to an in-memory database, and this function is
+   * called once per outage. If omitted, statements throw on errors, and opening fails with `not-supported` (file from a
+   * newer version) or `unexpected`.
    */
   static open(
     folder: string,
@@ -251,7 +259,10 @@ export class Database {
     })
   }
 
-  /** Switches back to the database file if it works again, and saves the changes made in memory, including locks. */
+  /**
+   * Switches from the in-memory fallback back to the database file, if the file works again. The changes made in
+   * memory, including locks, are saved to it.
+   */
   reconnect(): void {
     if (!this.isTemporary) return
     const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
@@ -344,7 +355,10 @@ function inTransaction<T>(sqlite: Sqlite, work: () => T): T {
   }
 }
 
-/** Opens, creates or upgrades the database file. A damaged file is renamed, and a newer version's file is left as it is. */
+/**
+ * Opens, creates or upgrades the database file. A damaged file is renamed. A file written by a newer version of the
+ * autopilot is left untouched.
+ */
 function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<Connection, Failure> {
   const connect = (): Sqlite => {
     const sqlite = new module.DatabaseSync(file)
@@ -385,7 +399,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
 
 function openEmpty(module: SqliteModule, outage: string): Connection {
   const sqlite = new module.DatabaseSync(':memory:')
-  // Turn off foreign keys, because salvaged rows may refer to rows that could not be read.
+  // Turn off foreign keys, because rows rescued from a damaged database may refer to rows that could not be read.
   sqlite.exec('pragma foreign_keys = off; pragma temp_store = memory')
   migrate(sqlite)
   return {mode: 'empty', sqlite, outage}
@@ -394,8 +408,8 @@ function openEmpty(module: SqliteModule, outage: string): Connection {
 function openCopy(file: string, module: SqliteModule, outage: string): Connection {
   const {sqlite} = openEmpty(module, outage)
   salvage(sqlite, file, module, migrate)
-  // Drop pending notifications from the in-memory copy. The database file would not record that they were sent, so they
-  // would be sent twice.
+  // Drop unsent notifications from the in-memory copy of the database. If they were sent from here, the file on disk
+  // would still list them as unsent, and they would be sent twice.
   sqlite.exec('delete from outbox where sent_at is null')
   return {mode: 'copy', sqlite, outage, baseline: contentsOf(sqlite)}
 }
@@ -442,7 +456,7 @@ function saveBeforeUpgrade(sqlite: Sqlite, file: string): void {
 function migrate(sqlite: Sqlite): void {
   if (versionOf(sqlite) >= MIGRATIONS.length) return
   inTransaction(sqlite, () => {
-    // The version is read again, because another process may have migrated the database in the meantime.
+    // Read the schema version again, because another process may have migrated the database in the meantime.
     for (let at = versionOf(sqlite); at < MIGRATIONS.length; at++)
       sqlite.exec(`${MIGRATIONS[at] ?? ''}; pragma user_version = ${at + 1}`)
   })

@@ -7,11 +7,14 @@ const HOUR_MS = 3_600_000
 const RESULTS_MS = 48 * HOUR_MS
 const HOURS_MS = 90 * 24 * HOUR_MS
 /**
- * How long check results that change no state are buffered before being written. Must stay far below the time after
- * which a result expires.
+ * How long health check results may stay buffered in memory if they change nothing, in ms. This must be much shorter
+ * than the age at which a result counts as outdated.
  */
 const BATCH_MS = 60_000
-/** Length of the periods by which individual check results are indexed. Must match the index `results_by_period`. */
+/**
+ * Health check results are indexed in time buckets of this length, in ms. The value must match the SQL index
+ * `results_by_period`.
+ */
 const PERIOD_MS = 600_000
 const SERVICE_ID = "(select id from health where kind = 'service' and key = ?)"
 
@@ -47,15 +50,16 @@ export class HealthRecords {
   last(): Map<string, Health> {
     const rows = this.database.cached(['health'], healthIn, 'select * from health')
     const latest = new Map(rows.map((health) => [health.name, health]))
-    // A state change that another process recorded in the meantime takes precedence over a buffered result.
+    // If another process has recorded a change of health in the meantime, that change takes precedence over this
+    // process's buffered check result.
     for (const {health} of this.#batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
     return latest
   }
 
   /**
-   * Records check results. Must be called in a transaction.
-   * @param mayWait buffer the results if they only confirm the recorded states. A call a minute later writes them, and
-   * the caller must call `flush` at the end.
+   * Records health check results. Must be called in a transaction.
+   * @param mayWait allows results that change nothing to be buffered in memory for about a minute. The caller must then
+   * call `flush` when it is done.
    */
   add(results: readonly Health[], now: number, {mayWait = false} = {}): void {
     const added = results.map((health) => ({health, time: now}))
@@ -65,7 +69,8 @@ export class HealthRecords {
       return
     }
 
-    // Write all buffered results first, because readers compare the times of results with each other.
+    // Write the buffered health check results before the new ones, because code that reads the database compares their
+    // timestamps.
     this.flush()
     for (const result of added) {
       this.#saveState(result.health)
@@ -95,7 +100,7 @@ export class HealthRecords {
 
   /** Returns the hourly totals of a service's health checks. */
   hours(service: string, since: number): CheckedHour[] {
-    // Look up the service's row for each hour, which is much faster than scanning the rows of all services.
+    // Look up this service's health totals hour by hour, which is much faster than scanning the rows of all services.
     const sql = `with recursive recorded (start) as (
         select min(hour) from hours where hour >= ?
         union all select (select min(hour) from hours where hour > start) from recorded where start is not null)
@@ -137,7 +142,8 @@ export class HealthRecords {
         from,
         to,
       )
-    // Only the last two hours can still get new results, so the totals of older hours are cached for an hour.
+    // Cache the health check totals of past hours for an hour. The last two hours are not cached, because they can
+    // still get new results.
     const first = Math.ceil(since / HOUR_MS) * HOUR_MS
     const recent = Math.max(first, startOfHour(now) - HOUR_MS)
     const range = `${first} ${recent}`

@@ -6,13 +6,18 @@ export function processIdentity(pid: number): string {
   return [pid, startTime(pid), bootId()].join(' ')
 }
 
-/** True if the process with this ID (from `holder`) is still running. */
+/**
+ * True if a process is still running. It is identified by the unique ID that this module creates, not by its PID alone.
+ */
 export function isAlive(text: string): boolean {
   const pid = Number(text.split(' ')[0])
   return text === processIdentity(pid) && startTime(pid) !== 'ended'
 }
 
-/** Returns the start time of a process, or `ended`. Without /proc, the start time of a running process is `unknown`. */
+/**
+ * Returns the start time of a process, or `ended` if it is no longer running. Returns `unknown` for a running process
+ * on a system without /proc.
+ */
 function startTime(pid: number): string {
   const stat = textIn(`/proc/${pid}/stat`)
   if (stat !== undefined) {

@@ -12,9 +12,9 @@ const COPY_TIMEOUT_MS = 30_000
 export type Contents = ReadonlyMap<string, ReadonlySet<string>>
 
 /**
- * Fills an empty database with every row that can be read from a database file. Only tables and columns that both have
- * are copied, so the file may be incomplete or from a newer version. SQLite opens only a temporary copy of the file.
- * Never throws.
+ * Rescues every readable row of a database file into an empty database. Only tables and columns that exist in both are
+ * copied, so the file may be incomplete or from a newer version. SQLite opens only a temporary copy of the file. Never
+ * throws.
  * @param upgrade applies pending migrations to the temporary copy
  */
 export function salvage(target: Sqlite, file: string, module: SqliteModule, upgrade: (copy: Sqlite) => void): void {
@@ -65,8 +65,9 @@ export function contentsOf(sqlite: Sqlite): Contents {
 }
 
 /**
- * Applies the in-memory database's changes since `baseline` to the database on disk. Rows that only other processes
- * changed in the meantime are kept. Must be called in a transaction of `disk`.
+ * Writes the changes of the in-memory database back to the database on disk. They are found by comparing with its
+ * initial rows (`baseline`). Changes that other processes made to other rows are kept. Must be called in a transaction
+ * of `disk`.
  */
 export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): void {
   disk.exec('pragma defer_foreign_keys = on')
@@ -76,7 +77,8 @@ export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): voi
     const upsert = disk.prepare(`insert into ${table} (${columns.join()}) values (${columns.map(() => '?').join()})
       on conflict do update set ${columns.map((column) => `${column} = excluded.${column}`).join()}`)
     const remove = disk.prepare(`delete from ${table} where ${columns.map((column) => `${column} is ?`).join(' and ')}`)
-    // Upsert before deleting: the old version of an updated row then matches nothing, and the row keeps its position.
+    // Write new and changed rows before deleting the outdated ones. A changed row is then updated in place, and keeps
+    // its position in the table.
     for (const row of rows) if (!before.has(row)) upsert.run(...(JSON.parse(row) as unknown[]))
     for (const row of before) if (!rows.has(row)) remove.run(...(JSON.parse(row) as unknown[]))
   }
@@ -101,6 +103,6 @@ function ignoreErrors(work: () => void): void {
   try {
     work()
   } catch {
-    // The state is a cache, so the autopilot continues without the rows that cannot be read.
+    // Skip rows that cannot be read. The state database is only a cache, so the autopilot can continue without them.
   }
 }

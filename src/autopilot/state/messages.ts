@@ -13,47 +13,56 @@ import {processIdentity, isAlive} from './holder.js'
 export interface StoredNotification extends Notification {
   readonly channel: string
   readonly notBefore: number
-  /** ID of the message in which the notification was sent, if delivery is unconfirmed. */
+  /**
+   * ID of the outgoing message that contained this notification. Only set if the receiving server has not confirmed
+   * delivery.
+   */
   readonly message?: string
   /** True while a process is sending the notification. */
   readonly isHeld: boolean
   readonly sentAt?: number
-  /** True if the notification was withdrawn without knowing whether it had been delivered. */
+  /**
+   * True if the notification was cancelled after a delivery attempt with an unknown result, so the user may have
+   * received it.
+   */
   readonly isDoubtful?: boolean
-  /** Time of the subject's latest state change that this notification covers. */
+  /** Timestamp of the latest state change that this notification reports, such as a service going down. */
   readonly seen?: number
 }
 
-/** A state change of an alert subject, such as a service going down. */
+/** A state change that can cause an alert, such as a service going down. */
 export interface SubjectChange {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
   /** Overrides the event's default alert title. */
   readonly title?: string
-  /** When the problem began, if that was before it was confirmed. */
+  /** When the problem first appeared, if it was only confirmed later. */
   readonly since?: number
   /** The impact of the problem, such as missed backups, shown in every alert about it. */
   readonly effect?: string
-  /** Replaces the severity of the event. */
+  /** Overrides the event's default alert severity. */
   readonly severity?: Severity
   readonly nextStep?: string
   /** The name of the outage that caused the problem, such as `node pve2`. */
   readonly outage?: string
 }
 
-/** The subject of a series of alerts, identified by topic and name, such as `health web` or `backup web`. */
+/**
+ * Something that alerts are sent about, identified by problem category and name. Examples are `health web` and `backup
+ * web`.
+ */
 export interface Subject {
   readonly key: string
-  /** Path of the config file that the subject belongs to. */
+  /** Path of the config file that these alerts belong to. */
   readonly file: string
-  /** The subject's name as shown in alerts. */
+  /** The name of the affected service or other item, as shown in alerts. */
   readonly name: string
-  /** The subject's state changes, oldest first. */
+  /** The state changes of the affected service or other item, oldest first. */
   readonly turns: readonly SubjectChange[]
 }
 
-/** True if the latest problem of an alert subject has been resolved. */
+/** True if the latest problem of a service or other alerted item has been resolved. */
 export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
   const last = turns.at(-1)
   return last === undefined || kindOfEvent(last.event).isEnd === true
@@ -75,26 +84,29 @@ export class Messages {
     return row && subjectOf(row)
   }
 
-  /** Returns the alert subjects for which a channel may still have to send a notification. */
+  /** Returns the services and other items about which a notification channel may still have to send an alert. */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
     return this.database.all(sql, file).map((row) => subjectOf(row))
   }
 
-  /** True if there is an open problem for this topic and name. */
+  /** True if there is an unresolved problem of this category for the named item. */
   isOpen(topic: Topic, name: string): boolean {
     const subject = this.subject(`${topic} ${name}`)
     return subject !== undefined && !isOver(subject)
   }
 
-  /** Returns the alert subjects of a topic that have an open problem. */
+  /** Returns the services and other items that have an unresolved problem of this category. */
   open(topic: Topic): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and key glob ? || ' *' order by key"
     const all = this.database.all(sql, topic).map((row) => subjectOf(row))
     return all.filter((subject) => !isOver(subject))
   }
 
-  /** Saves an alert subject. It stays unsettled until every channel has sent its final notification about it. */
+  /**
+   * Saves the alert history of a service or other item. `isSettled` stays false until every notification channel has
+   * sent its final notification about the item.
+   */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))
     this.database.put('subjects', {key, file, name, turns: kept, is_settled: Number(isSettled)})
@@ -120,14 +132,14 @@ export class Messages {
     this.database.run('delete from mutes where name = ?', name)
   }
 
-  /** Removes a mute that lasts until the service is healthy again, if the mute began before the given time. */
+  /** Unmutes a service that was muted until its recovery. Does nothing unless the mute began before the given time. */
   endMute(name: string, before: number): void {
     this.database.run('delete from mutes where name = ? and until is null and since < ?', name, before)
   }
 
   /**
-   * Queues a notification for a channel. `subject` is the key of its alert subject, and `seen` the time of the latest
-   * state change it covers.
+   * Queues a notification for a channel. `subject` identifies what the alert is about, such as `health web`. `seen` is
+   * the time of the latest state change that the notification reports.
    */
   add(
     {cause, createdAt, event, id, nextStep, phase, service, severity, text, title}: Notification,
@@ -155,7 +167,7 @@ export class Messages {
     )
   }
 
-  /** Returns a channel's last sent notification and its pending notification about an alert subject. */
+  /** Returns the last sent and the pending notification of a channel about one service or other item. */
   about(subject: string, channel: string): {readonly sent?: StoredNotification; readonly waiting?: StoredNotification} {
     const last = (condition: string): StoredNotification | undefined => {
       const sql = `select * from outbox where subject = ? and channel = ? and sent_at ${condition} order by rowid desc limit 1`
@@ -170,7 +182,7 @@ export class Messages {
     return Number(this.database.get('select max(rowid) as last from outbox')?.['last'] ?? 0)
   }
 
-  /** Withdraws an outdated notification. Its record is kept if it may already have been delivered. */
+  /** Cancels an outdated notification. Its record is kept if it may already have been delivered. */
   withdraw({channel, id, message}: StoredNotification): void {
     const sql =
       message === undefined
@@ -180,8 +192,8 @@ export class Messages {
   }
 
   /**
-   * Returns unsent notifications, oldest first. Informational ones expire if created before `since`; those about
-   * problems do not.
+   * Returns unsent notifications, oldest first. Informational ones are omitted if they were created before `since`.
+   * Notifications about problems never expire.
    */
   waiting(since: number): StoredNotification[] {
     const sql =
@@ -214,8 +226,8 @@ export class Messages {
   claim(since: number, until: number): StoredNotification[] {
     const now = this.now()
     const waiting = this.waiting(since)
-    // A `notBefore` beyond the end of any possible lease came from a clock that was ahead, so treat that notification
-    // as due.
+    // Ignore a "send after" time (`notBefore`) that is implausibly far in the future. It came from a wrong clock, so
+    // the notification is due now.
     const isLater = ({notBefore}: StoredNotification): boolean => notBefore > now && notBefore <= until
     const busy = new Set(
       waiting.flatMap((notification) => (notification.isHeld && isLater(notification) ? notification.channel : [])),

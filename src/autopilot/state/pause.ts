@@ -4,13 +4,19 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 
-/** `autopilot deploy` touches this file in the state folder while it waits for running jobs and replaces the installation. */
+/**
+ * While this file exists in the state folder, no new jobs start. `autopilot deploy` keeps touching it while it waits
+ * for running jobs and replaces the installation.
+ */
 export const PAUSE_FILE = 'paused'
-/** How long the pause file blocks new jobs. It expires so that a killed deployment cannot stop backups forever. */
+/**
+ * How long `autopilot deploy` can block new jobs without renewing the block, in ms. The block expires so that a killed
+ * deployment cannot stop backups forever.
+ */
 const PAUSE_MS = 10 * 60_000
 
 /**
- * Fails with `locked` while `autopilot deploy` has paused new jobs.
+ * Checks that new jobs may start. Fails with `locked` while `autopilot deploy` is changing the installation.
  * @param now ms since 1970
  */
 export function checkNotPaused(stateFolder: string | undefined, now: number): Result<void, Failure> {

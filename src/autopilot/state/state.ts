@@ -10,7 +10,7 @@ import {DaemonRecords} from './daemons.js'
 import {processIdentity, isAlive} from './holder.js'
 import {Messages} from './messages.js'
 
-/** The progress of a run for one service or other target. */
+/** The part of a job run that handles one service or node, with its progress. */
 export interface Step {
   readonly service: string
   readonly state: 'done' | 'planned' | 'started'
@@ -19,7 +19,7 @@ export interface Step {
   /** When the step started, in ms since 1970. */
   readonly startedAt?: number
   readonly endedAt?: number
-  /** The step's recorded progress while it runs, and its final result (as the command prints it) afterwards. */
+  /** The saved progress of a job step while it is running. Afterwards, its final result as the command prints it. */
   readonly result?: Readonly<Record<string, unknown>>
   /** The progress messages of the step, oldest first. */
   readonly phases?: readonly StepPhase[]
@@ -60,7 +60,7 @@ export interface Run {
   readonly failed: number
 }
 
-/** A step together with its run. */
+/** One step of a job, together with the ID and kind of the run that it belongs to. */
 export interface ServiceStep extends Step {
   readonly run: string
   readonly kind: RunKind
@@ -75,8 +75,8 @@ export interface BackupAttempt {
 }
 
 /**
- * The autopilot's persistent state. A step is recorded before it starts, and its result is recorded together with its
- * notifications.
+ * The autopilot's persistent state. Each job step is recorded before it starts. Its result is saved in the same
+ * transaction as its notifications.
  */
 export class AutopilotState {
   readonly messages: Messages
@@ -104,7 +104,10 @@ export class AutopilotState {
     return this.database.outage
   }
 
-  /** Switches back to the database file if it works again, and saves everything that was recorded in memory. */
+  /**
+   * Switches from the in-memory fallback back to the database file, if the file works again. Everything that was
+   * recorded in memory is saved to it.
+   */
   reconnect(): void {
     this.database.reconnect()
   }
@@ -151,8 +154,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if a run belongs to this installation: it is recorded here, or it predates this database and may come from a
-   * lost one. Other runs belong to another installation that uses the same storage.
+   * True if a job run belongs to this installation, and not to another one that shares the backup storage. Runs
+   * recorded in this database belong to it. So do runs older than this database, because an earlier database may have
+   * been lost.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -181,7 +185,10 @@ export class AutopilotState {
     return row && stepOf(row)
   }
 
-  /** Returns the steps of a service, newest first. Steps that never started, e.g. because the service was locked by another run, are omitted. */
+  /**
+   * Returns the job steps of a service, newest first. Omits steps that never started, for example because another run
+   * had locked the service.
+   */
   stepsOf(service: string, limit: number, kinds: readonly RunKind[] = RUN_KINDS): ServiceStep[] {
     const sql = `select steps.*, kind from steps join runs on id = run
       where service = ? and (state <> 'done' or steps.started_at is not null) and kind in (select value from json_each(?))
@@ -190,8 +197,8 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the latest step of a service. Ignores runs dated in the future by a wrong clock, because they would hide
-   * all later runs.
+   * Returns the latest job step of a service. Ignores runs that a wrong clock dated in the future, because they would
+   * always look like the latest.
    * @param before only consider runs earlier than this one
    */
   lastStep(service: string, kind: RunKind, before = '~'): ServiceStep | undefined {
@@ -204,8 +211,8 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the latest step of a service, ignoring steps that were missed because a host or storage was offline or
-   * busy.
+   * Returns the latest job step of a service, ignoring steps that could not run because a host or storage was offline
+   * or busy.
    */
   lastAttempt(service: string, kind: RunKind): ServiceStep | undefined {
     const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
@@ -217,8 +224,9 @@ export class AutopilotState {
   }
 
   /**
-   * Closes the missed steps of earlier runs of a kind, and returns those steps.
-   * @param by the run that replaces them
+   * Cancels the pending retries of earlier job runs of this kind, because a new run replaces them. Returns the
+   * cancelled steps.
+   * @param by ID of the new run
    */
   closeMissed(kind: RunKind, services: readonly string[], by: string): Step[] {
     const sql = `select steps.* from steps join runs on id = run
@@ -230,7 +238,7 @@ export class AutopilotState {
     })
   }
 
-  /** Marks a step as failed, and ends its run if no other step is open. */
+  /** Marks a job step as failed. Also ends the step's run if none of its other steps is unfinished. */
   private closeStep(run: string, {result, service}: Step, more: object): void {
     this.endStep(run, service, 'failed', {...result, ...more})
     const isOpen = ({outcome, state}: Step): boolean =>
@@ -246,9 +254,9 @@ export class AutopilotState {
   }
 
   /**
-   * Closes a service's interrupted in-place restores, so that they are never resumed.
-   * @param run the run that replaces them
-   * @param isReplaced selects the restores; by default, all of them
+   * Cancels a service's interrupted in-place restores, so that they are never resumed.
+   * @param run the new run that replaces them
+   * @param isReplaced selects the restores to cancel; by default, all of them
    */
   closeRestores(service: string, run: string, isReplaced: (step: ServiceStep) => boolean = () => true): void {
     this.transaction(() => {
@@ -258,7 +266,10 @@ export class AutopilotState {
     })
   }
 
-  /** Returns the number of runs of a kind, and for each service the numbers of the runs that included it. The first run is 0. */
+  /**
+   * Counts the job runs of one kind, and numbers them from 0. Also returns, for each service, the numbers of the runs
+   * that included it.
+   */
   rounds(kind: RunKind): {readonly count: number; readonly of: ReadonlyMap<string, readonly number[]>} {
     const sql = `select service, dense_rank() over (order by run) - 1 as round
       from steps join runs on run = runs.id where kind = ? order by run`
@@ -280,7 +291,8 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the run that currently holds the lock of each service. Services that are still queued in a run are omitted.
+   * For each locked service, returns the job run that is working on it. Services that are still waiting for their turn
+   * in a run are omitted.
    */
   busy(): Map<string, string> {
     const held = this.database.all('select service, run, holder from locks')
@@ -295,9 +307,9 @@ export class AutopilotState {
   }
 
   /**
-   * Locks a service for this process, marks its step as started, and returns the step's previous state. Fails with
+   * Locks a service for this process, marks its job step as started, and returns the step's previous state. Fails with
    * `locked` if another run holds the lock.
-   * @param parent a run of this process whose lock the step may use
+   * @param parent an enclosing run in this process, whose lock the step may share
    */
   startStep(run: string, service: string, parent?: string): Result<Step, Failure> {
     return this.transaction(() => {
@@ -351,7 +363,7 @@ export class AutopilotState {
     this.database.run(sql, this.now(), text, run, service)
   }
 
-  /** Records the progress of a step. Must be called before its next phase begins. */
+  /** Records the progress of a job step. Must be called before the step's next phase begins. */
   setProgress(run: string, service: string, progress: object): void {
     this.database.run(
       'update steps set result = ? where run = ? and service = ?',
@@ -374,7 +386,10 @@ export class AutopilotState {
     this.unlock(run, service)
   }
 
-  /** Records the available updates of a service. Returns true if any of them is new, not counting those that are waiting. */
+  /**
+   * Records the available updates of a service. Returns true if any of them is new. Updates that are postponed until
+   * they reach their minimum age do not count.
+   */
   putUpdates(service: string, found: readonly AvailableUpdate[]): boolean {
     const known = new Set(
       this.updates()
@@ -400,7 +415,7 @@ export class AutopilotState {
     this.database.put('sightings', {service, seen: JSON.stringify(sightings)})
   }
 
-  /** Returns the guests that a config file manages through `guests: all`. */
+  /** Returns the guests that were added automatically because the config file has `guests: all`. */
   guests(file: string): KnownGuest[] {
     return this.database
       .all('select guest from guests where file = ? order by rowid', file)
@@ -415,7 +430,10 @@ export class AutopilotState {
     })
   }
 
-  /** Returns the VMIDs that were templates at the last refresh for a config file. */
+  /**
+   * Returns the VMIDs of the cluster's templates, as of the last time that the guest list was refreshed for this config
+   * file.
+   */
   templates(file: string): number[] {
     const row = this.database.get('select vmids from templates where file = ?', file)
     return parseList<number>(row?.['vmids'])
@@ -439,7 +457,10 @@ export class AutopilotState {
     this.database.put('schedules', {name: job, last: time})
   }
 
-  /** Returns the id of the backup folder that was last used at this path. */
+  /**
+   * Returns the ID of the backup folder that was last seen at this path. A different ID means that the folder was
+   * replaced.
+   */
   rootId(path: string): string | undefined {
     return this.database.get('select id from roots where path = ?', path)?.['id'] as string | undefined
   }

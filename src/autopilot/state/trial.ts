@@ -7,16 +7,16 @@ const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.r
 interface ConfigFile {
   readonly file: string
   /**
-   * Names of the services that are not guests. Their records are real even while the config file is used with a
-   * simulator.
+   * Names of the services that are not Proxmox guests. The simulator only simulates guests, so the records of these
+   * services are always real.
    */
   readonly onHosts: readonly string[]
 }
 
 /**
- * Records which simulator a config file is used with, and deletes the records of that trial when the file is used with another
- * cluster. Records are stored by service name, so a real guest would otherwise inherit the backups, restore tests and unfinished
- * runs of a simulated guest with the same name.
+ * Records which simulator a config file is being tried with. When the file is later used with another cluster, the
+ * records of the simulated guests are deleted. Otherwise a real guest with the same name would inherit their backups,
+ * restore tests and unfinished runs.
  * @param simulator name of the simulator; undefined for a real cluster
  * @param now ms since 1970
  */
@@ -60,6 +60,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Keep the records of deleted guests: any backups that they still have are real ones from before the simulator trial.
+  // When deleting the records of simulated guests, keep those of guests marked as deleted. Any backups that they have
+  // are real ones, made before the simulator was used.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

@@ -8,8 +8,8 @@ import {isSightingOf} from '../updates/age.js'
 const UNKNOWN_AGE = 'the age of the update is unknown. Set update.check, or set update.min_age to 0s'
 
 /**
- * Lists a service's available updates, records when each was first seen, and marks those newer than `min_age` as
- * `waiting`. Passes on the installer's failure, such as `task-failed` or `unreachable`.
+ * Lists a service's available updates, and records when each was first seen. Updates younger than the `min_age` setting
+ * are marked as `waiting`. Passes on the installer's failure, such as `task-failed` or `unreachable`.
  * @param ignoresAge true to ignore `min_age`
  */
 export function findUpdates(
@@ -29,7 +29,8 @@ export function findUpdates(
 
     const now = timing.now()
     const securityMinAgeMs = Math.min(minAgeMs, update?.securityMinAgeMs ?? settings.updates.securityMinAgeMs ?? 0)
-    // Cap first-seen times at the current time, because one recorded by a clock that was ahead would delay the update.
+    // Never let an update's first-seen time lie in the future. A time recorded while the clock was wrong would delay
+    // the update.
     const sightings = state.sightings(name).map((seen) => ({...seen, firstSeen: Math.min(seen.firstSeen, now)}))
     const rule = {now, minAgeMs, securityMinAgeMs, sightings}
     const aged = yield* await installer.applyAge(found, rule)
@@ -38,7 +39,10 @@ export function findUpdates(
   })
 }
 
-/** Forgets when installed updates were first seen, because a script may describe its next update with the same words. */
+/**
+ * Deletes the first-seen times of updates that were installed. An update script may describe its next update with the
+ * same text, which must not inherit the old age.
+ */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))
   state.setSightings(service, remaining)

@@ -18,11 +18,14 @@ export interface RollbackProgress {
    */
   readonly phase: 'rollBack' | 'rolledBack'
   readonly wayBack: RollbackPoint
-  /** Set once the old images have failed, and the backup from before the update is being restored. */
+  /**
+   * Set while the pre-update backup is being restored. That happens if the service still fails after its old Docker
+   * images were brought back.
+   */
   readonly restore?: {readonly run: string; readonly backup: string}
 }
 
-/** Describes the backup that a rollback had to restore. */
+/** Describes the pre-update backup that was restored because rolling back the software was not enough. */
 export interface RestoredData {
   /** ID of the backup from before the update. */
   readonly backup: string
@@ -38,7 +41,10 @@ export interface RollbackOptions extends RunOptions {
   readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
 }
 
-/** Failure kinds that mean the rollback never started the old version, so they are no reason to restore the data. */
+/**
+ * Failure kinds that mean a rollback never got as far as starting the old version. They do not show that the data is at
+ * fault, so the pre-update backup is not restored.
+ */
 const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'conflict',
   'not-found',

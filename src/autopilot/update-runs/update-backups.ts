@@ -69,7 +69,7 @@ export class UpdateBackups {
     await this.autopilot.part(BackupRuns).resume(backupRun, {accept: false, parallel: 1, parent, signal})
   }
 
-  /** Returns the backup from before an update, if the catalog has an intact replica of it. */
+  /** Returns the pre-update backup, if an intact copy of it exists at any destination. */
   find(updateRun: string, service: ServiceSettings): Backup | undefined {
     const {autopilot} = this
     const backupRun = autopilot.state.step(updateRun, service.name)?.result?.['backupRun']

@@ -50,7 +50,10 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
   readonly warnings?: readonly string[]
-  /** True if only the versions in `updates` may be installed, because `min_age` applies. */
+  /**
+   * True if only the versions listed in `updates` may be installed, because newer ones have not reached the minimum age
+   * (`min_age`).
+   */
   readonly isLimited?: boolean
   /** True if the update script had nothing to install. */
   readonly isUnchanged?: boolean
@@ -173,8 +176,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
       const {problem: failed, wayBack} = progress
       if (problem === undefined) {
-        // Do not roll back a failed update if the service still works, because that would only delete the data stored
-        // since.
+        // If an update failed but the service still works, do not roll back. That would only lose the data written
+        // since the snapshot.
         return failed === undefined
           ? ok(await this.finish(run, name, updater, progress))
           : err(notInstalled(name, failed, wayBack))
@@ -284,8 +287,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Add warnings only for what the package manager will not report again after installing. With `min_age`, it sees
-    // only the allowed versions.
+    // Warn now about the skipped updates that the package manager will not report again after installing. With the
+    // `min_age` setting, that is nearly all of them, because the package manager then sees only the allowed versions.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )

@@ -27,7 +27,10 @@ export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRul
   return {updates: delayOthers(updates, () => true), sightings}
 }
 
-/** Delays the selected updates until every waiting update is old enough. Changes nothing if no update is waiting. */
+/**
+ * Holds back the selected updates until all other updates have reached the minimum age (`min_age`). Changes nothing if
+ * no update is too new.
+ */
 export function delayOthers(
   updates: readonly AvailableUpdate[],
   isBlocked: (update: AvailableUpdate) => boolean,

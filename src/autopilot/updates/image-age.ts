@@ -1,7 +1,7 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 import {waitingUntil} from './age.js'
 
-/** An image of a Compose project, with the IDs of its newest and its earlier version. */
+/** A Docker image name for which a newer image exists, with the old and the newest image ID. */
 export interface ChangedImage {
   readonly name: string
   readonly newest: string
@@ -21,9 +21,8 @@ export function describeImage({name, newest, old}: ChangedImage, versions: Image
 }
 
 /**
- * Applies `min_age` to Docker images: for each image name, chooses the newest ID that is old enough and marks later
- * ones as `waiting`. The recorded history of a name is the running ID, followed by the IDs that the registry has
- * offered since.
+ * Chooses the newest version of each Docker image that has reached the minimum age (`min_age`), and marks newer
+ * versions as `waiting`. The candidates are the image IDs that the registry has offered since the running one.
  */
 export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
   const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
@@ -61,8 +60,8 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // If the running image was never seen by a check, it was installed manually. Drop the older recorded images, which
-  // might be downgrades.
+  // If no update check has ever seen the running image, the user installed it manually. Discard the images seen
+  // earlier, because they might be downgrades.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
   // If the registry tag points to an earlier image again, the later images were withdrawn, so drop them.

@@ -45,8 +45,8 @@ const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
 /**
- * Shell script that makes the given image IDs the only tags of the repository $1. Removing the last tag of an image
- * deletes it.
+ * Shell script that tags each given image ID in the local repository $1, and removes all other tags from that
+ * repository. Docker deletes an image when its last tag is removed.
  */
 const KEEP_ONLY = `repository=$1; shift
 for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
@@ -71,8 +71,8 @@ export interface Stack {
   /** The hint to show if an image cannot be pulled. */
   readonly pullHint: string
   /**
-   * Returns the stack's services. Before an update or rollback, fails with `conflict` if recreated containers would
-   * lose the data of the current ones.
+   * Returns the services whose containers are updated together. Before an update or rollback, fails with `conflict` if
+   * recreating the containers would lose data.
    */
   read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
   /** Returns the existing containers, each with the name of its service. */
@@ -92,7 +92,7 @@ export class ImageUpdates implements Updater {
   /** The names of the images that came from no registry, and could not be pulled. */
   #local: readonly string[] = []
   #changed: readonly ChangedImage[] = []
-  /** Start times of the containers at the last `probe`. */
+  /** The start time of each container at the previous health check, used to detect restarts. */
   #starts: string | undefined
   /**
    * The Compose services that were running before the update. If a new version of one exits with 0, that is a failure,
@@ -132,8 +132,8 @@ export class ImageUpdates implements Updater {
     const versions = await this.#versions([...existing.value.values(), ...current])
     if (versions.isErr()) return err(versions.error)
     const {sightings, updates} = ageImages(this.#changed, versions.value, rule)
-    // Tag the images that wait for `min_age`, because an untagged image would be deleted as soon as a newer one is
-    // pulled.
+    // Tag the pulled images that are still too new to install (`min_age`). Without a tag, they would be deleted as soon
+    // as a newer image is pulled.
     const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
     const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
     return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
@@ -149,8 +149,8 @@ export class ImageUpdates implements Updater {
     const marks = new Map(containers.value.map(({image, service = ''}) => [this.#mark(service, run), image]))
     const known = await this.#ids([...marks.keys()])
     if (known.isErr()) return err(known.error)
-    // Keep any rollback tags from an interrupted attempt of this run, because they point to the images from before the
-    // update.
+    // If an interrupted attempt of this update already tagged images for rollback, keep those tags. They point to the
+    // true pre-update images.
     const missing = [...marks].filter(([mark]) => !known.value.has(mark))
     return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#rollbackPoint(run))
   }
@@ -166,8 +166,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * How long to retry a failing `probe`. This can be short, because `probe` itself waits for containers that are still
-   * starting.
+   * How long to retry a failing container health check. This can be short, because the check itself waits for
+   * containers that are still starting.
    */
   readonly probeTimeoutMs = 30_000
 
@@ -245,8 +245,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Returns the image ID to start for each image name. With `only`, unlisted names keep their running image, wherever
-   * their tag points.
+   * Returns the image ID to start for each image name. If `only` lists specific updates, all other containers keep
+   * their running image, even if its tag has moved.
    */
   async #imagesToStart(
     project: StackDefinition,
@@ -267,8 +267,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Pulls the images, and returns the newest ID for each name. Pulling works with every registry, but also moves the
-   * tags to the new images. The tags are moved back, so that a manual restart of the project does not update it.
+   * Pulls the images to check for updates, and returns the newest ID for each name. Pulling also moves the tags, so
+   * they are moved back afterwards. Otherwise, a manual restart of the project would install the update.
    */
   async #pull(
     {services}: StackDefinition,
@@ -299,7 +299,7 @@ export class ImageUpdates implements Updater {
     return (await this.#discard(marks.flatMap((mark) => before.value.get(mark) ?? []))).map(() => after.value)
   }
 
-  /** Returns the images that have changed since the run created its rollback point. */
+  /** Returns the Docker images that differ from those saved for rollback at the start of this update. */
   async #changes(project: StackDefinition, run: string): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)

@@ -109,8 +109,8 @@ export class ProgramInstaller implements Installer {
     const allowed = updates.filter((update) => isInstallable(update))
     if (allowed.length === 0 || !updates.some(({state}) => state === 'waiting')) return ok({sightings, updates})
 
-    // Simulate the upgrade, because only the package manager knows which allowed packages depend on one that is waiting
-    // for `min_age`.
+    // Simulate the upgrade to find out what can be installed. Only the package manager knows whether a package depends
+    // on one that is still too new (`min_age`).
     const packages = PACKAGES[strategy]
     const printed = await this.execute([packages.functions, packages.limit(allowed), 'look'].join('\n'))
     return printed

@@ -9,7 +9,7 @@ export interface Packages {
    * the user changed.
    */
   readonly functions: string
-  /** Returns shell code to append to `functions` that restricts checking and installing to the allowed versions. */
+  /** Returns extra shell code that limits the update check and the installation to the given package versions. */
   limit(allowed: readonly AvailableUpdate[]): string
   /** Shell command that exits with 0 if the system needs a reboot. */
   readonly needsRestart: string
@@ -44,7 +44,7 @@ look() { simulate; }`
 }
 
 function dnfLimit(allowed: readonly AvailableUpdate[]): string {
-  // dnf treats an empty `includepkgs` as allowing everything, so use a placeholder name instead.
+  // dnf treats an empty `includepkgs` as "all packages", so pass a dummy package name if none is allowed.
   const names = versionsOf(allowed).map(({name, version}) => `${name}-${version}`)
   const only = `--setopt=*.includepkgs=${names.join(',') || 'homelab-nothing'}`
   return `limited() { dnf ${shellLine([only])} --setopt=best=False "$@"; }
@@ -158,8 +158,8 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
-    // apk cannot be limited to certain versions. Instead, all updates wait for the newest, and the index is not
-    // refreshed before installing.
+    // apk cannot be limited to certain versions. To honor `min_age`, all updates wait until the newest is old enough,
+    // and the package index is not refreshed before installing.
     limit: () => `look() {
   echo '== updates'
   apk version -l '<' 2>&1

@@ -28,8 +28,8 @@ function templateStack(name: string, server: Server): Stack {
     read: async (change) =>
       safeTry(async function* () {
         const {image} = yield* findTemplate(server, name)
-        // Check for data loss only before an update: data that a failed version wrote to an anonymous volume must not
-        // block its rollback.
+        // Check for data loss only before an update, not before a rollback. Data that the failed version wrote to an
+        // anonymous volume must not block the rollback.
         if (change === 'update') yield* checkRecreatable(server, name)
         return ok({services: [{name, image, isJob: false, isOptional: false, binds: [], volumes: []}]})
       }),

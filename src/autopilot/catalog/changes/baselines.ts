@@ -6,26 +6,41 @@ import type {RowSelection} from './selection.js'
 import {tallyTrees} from './trees.js'
 import {holdOf} from './wording.js'
 
-/** Limits the baselines per service, because each one keeps a full extra backup at every destination. */
+/**
+ * A baseline is an older backup that is kept as a reference for detecting gradual file loss. The number per service is
+ * limited, because each takes the space of an extra backup at every destination.
+ */
 const MAX_BASELINES = 2
-/** A baseline is released after this time: a loss of files that is still small by then counts as normal use. */
+/**
+ * How long a reference backup for detecting gradual file loss is kept at most. If only a few files have disappeared by
+ * then, that counts as normal use.
+ */
 const MAX_AGE_MS = 60 * DAY_MS
 /**
- * A slow loss counts as stopped if it has not grown for this long. The pause must be longer than a weekly cleanup
- * cycle.
+ * Gradual file loss counts as stopped if no more files have disappeared for this long. This must be longer than a week,
+ * because some cleanup jobs run weekly.
  */
 const MAX_PAUSE_MS = 10 * DAY_MS
 const MIN_EDITS = 3
 const MAX_REMEMBERED_EDITS = 100
 
 export interface BaselineHistory {
-  /** Backups to keep without an alert, because a slow loss may have begun after them. */
+  /**
+   * Older backups that are kept from deletion without an alert, because files may have started to disappear gradually
+   * after they were made.
+   */
   readonly baselines: readonly Hold[]
-  /** For each baseline: how many of its files are lost, and when that number last grew. */
+  /**
+   * For each reference backup in `baselines`: how many of its files have been lost since, and when that number last
+   * grew.
+   */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
   /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
   readonly edited?: readonly string[]
-  /** The number of distinct files overwritten during the current streak of backups with edits. */
+  /**
+   * The number of distinct files that were overwritten, summed over consecutive backups. It resets when a backup has no
+   * overwritten files.
+   */
   readonly editStreak?: number
 }
 
@@ -34,13 +49,16 @@ interface BaselineInput {
   readonly now: number
   readonly previous: Hold | undefined
   /**
-   * The comparisons with the baselines and the previous backup, by run ID, without ignored, routine and already
-   * reported losses.
+   * Comparisons of the new backup with earlier backups, by the run ID of the earlier one. Lost files that are ignored,
+   * routinely deleted or already reported are left out.
    */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
 
-/** Releases the baselines whose loss has stopped, and makes the previous backup a baseline if a loss may have begun. */
+/**
+ * Updates the list of reference backups that are kept to detect gradual file loss. A backup is dropped from the list
+ * once files have stopped disappearing. The previous backup is added if files may have started to disappear.
+ */
 export function nextBaselines({history, now, previous, unexplained}: BaselineInput): BaselineHistory {
   const kept = history.baselines.flatMap((baseline) => {
     const lost = unexplained.get(baseline.run)?.losses.length
@@ -56,8 +74,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Only recent baselines protect against a new slow loss. An older one may expire before that loss is large enough to
-  // report.
+  // Only recent reference backups help to detect newly disappearing files. An older one may expire before enough files
+  // are lost to trigger an alert.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -79,8 +97,9 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Returns a baseline with the progress of its loss; undefined if the loss has ended or stopped.
- * @param measured the files or bytes that are lost now; undefined if the baseline could not be compared
+ * Updates how much data has been lost since a reference backup. Returns undefined if that backup is no longer needed:
+ * the data is back, the loss has stopped growing, or the backup is too old.
+ * @param measured the files or bytes that are lost now; undefined if the backups could not be compared
  */
 export function continuedBaseline(
   {progress}: BaselineHistory,
@@ -96,8 +115,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory is losing about 1% of its files per backup, which would add up to a large loss before a baseline
- * expires.
+ * True if a directory is losing about 1% of its files per backup. At that rate, the loss becomes large within the 60
+ * days for which a reference backup is kept.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

@@ -90,8 +90,8 @@ function withoutMoved(
 ): RowSelection<FileEntry> {
   if (departures.length === 0 || arrivals.length === 0) return departures
   const useChecksums = [departures, arrivals].every((files) => files.every((file) => file.sha256 !== undefined))
-  // A rename counts as a move only if the extension stays the same. People keep the extension, whereas ransomware
-  // replaces it.
+  // A renamed file counts as moved, not lost, only if its extension stays the same. People keep the extension when they
+  // rename a file, whereas ransomware changes it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
   // Ransomware may keep the size and the time when it overwrites x.jpg or replaces it with x.jpg.locked.
@@ -99,8 +99,8 @@ function withoutMoved(
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  // Few new files are moved files. A Bloom filter keeps most of the rest out of the map, which would be huge if every
-  // file changed.
+  // Only a few of the new files are moved files. A Bloom filter skips most of the others, because the map would be huge
+  // if every file had changed.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
@@ -142,8 +142,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // Modification times have one-second resolution, so a file written during the earlier backup can change again without
-  // a new time. If the clocks disagree, this exception is missed, which causes at most one false notice.
+  // Modification times have one-second resolution. A file that was being written during the earlier backup may
+  // therefore change again and keep its time, which is not corruption. If the clocks disagree, this case is missed,
+  // which causes at most one false notice.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes its write-ahead log, so its contents can change while the main file keeps
   // its time.

@@ -8,11 +8,14 @@ import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unc
 export interface ComponentContext {
   readonly service: string
   readonly isGuest: boolean
-  /** The components of the new backup, with their counts. */
+  /** The disks, volumes, paths and databases in the new backup, with their file counts and sizes. */
   readonly components: readonly Component[]
   readonly previous: Receipt | undefined
   readonly findings: readonly Finding[]
-  /** The comparison with the previous backup, without volatile files. Absent if a file list is missing. */
+  /**
+   * The comparison with the previous backup, without files that are expected to come and go. Absent if either backup
+   * has no file list.
+   */
   readonly latest: Comparison | undefined
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
   readonly isVolatile: (path: string) => boolean
@@ -31,7 +34,8 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
   let sizeBytes = 0
   for (const entry of entries) {
     if (entry.type === 'directory' || !isWithinAny(entry.path, paths)) continue
-    // A symlink to an empty directory counts as an empty component.
+    // Do not count the symlink itself as a file, so that a backed-up path that links to an empty directory is reported
+    // as empty.
     if (entry.type === 'symlink' && paths.length > 1 && paths.includes(entry.path)) continue
     files++
     sizeBytes += entry.sizeBytes ?? 0
@@ -39,14 +43,20 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
   return {...component, files, sizeBytes}
 }
 
-/** Returns the name of the component that a finding concerns, or undefined for other findings. */
+/**
+ * Returns the name of the disk, volume, path or database that a reported problem is about. Undefined if the problem is
+ * about something else.
+ */
 export function componentOf({kind, subject, holds = []}: FindingDraft): string | undefined {
   if (!kind.startsWith('component-')) return undefined
   const hasRun = kind === 'component-missing' || (kind === 'component-empty' && holds.length > 0)
   return hasRun ? pathOfSubject(subject) : subject
 }
 
-/** Returns the current findings about missing, excluded, empty or faulty components. */
+/**
+ * Reports the disks, volumes, paths and databases of a service that are missing, excluded, empty or faulty in the new
+ * backup.
+ */
 export function inspectComponents(context: ComponentContext): FindingDraft[] {
   const {components, findings, previous} = context
   const lasting = findings.filter((finding) => isOpen(finding) && stillApplies(finding, context))
@@ -70,7 +80,8 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // Compare with the held backup, because new files on an empty mount point do not mean that the disk is mounted again.
+  // Compare with the last backup from before the folder became empty. New files in an empty mount point do not prove
+  // that the disk is mounted again.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }
@@ -91,7 +102,8 @@ function problemFinding(component: Component, context: ComponentContext): Findin
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, leftOut = '', remedy, isIntended} = component
   const {previous, isGuest} = context
-  // In old receipts, a missing component list means "no disk excluded" for a guest, and "unknown" for other services.
+  // Backups made by old versions may have no component list. For a guest, that means that no disk was excluded. For
+  // other services, the components are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
   return {
@@ -160,13 +172,13 @@ function earlierComponent(name: string, {previous}: ComponentContext): Component
   return previous?.components?.find((component) => component.name === name)
 }
 
-/** Returns the holds on the last backup that had the component. */
+/** Returns the last backup that still contained a disk, path or database, so that it can be kept from deletion. */
 function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const {previous, findings, isGuest} = context
   const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
   if (previous === undefined || inherited.length > 0) return inherited
   const before = earlierComponent(name, context)
-  // Old receipts of guests list only the excluded disks, and old restic receipts list no components at all.
+  // Old versions recorded only the excluded disks for a guest backup, and no components at all for a restic backup.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined

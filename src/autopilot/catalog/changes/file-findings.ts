@@ -8,12 +8,15 @@ import {damagedTrees, tallyTrees} from './trees.js'
 import {criticalFileLosses} from './vital.js'
 import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
-/** Maximum holds per finding. A loss that needs more opens a new finding, which sends a new alert. */
+/**
+ * How many backups one report of lost files may keep from deletion. If more are needed, a new report is opened, which
+ * sends a new alert.
+ */
 const MAX_HOLDS = 4
 
 export interface FileContext {
   readonly service: string
-  /** The paths of the components that are expected to have files. */
+  /** The backed-up paths of the service that are expected to contain files. */
   readonly roots: readonly string[]
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
   /** True if a file should be neither counted nor reported in the comparison with the backup `earlier`. */
@@ -21,7 +24,10 @@ export interface FileContext {
   readonly isRoutine: (loss: Loss) => boolean
 }
 
-/** Removes the losses that are ignored, routine, or already preserved by a hold of one of the findings. */
+/**
+ * Filters the lost files of a comparison. Drops files that are ignored or routinely deleted, and files whose backup is
+ * already kept from deletion because of an earlier alert.
+ */
 export function unexplainedLosses(
   comparison: Comparison,
   findings: readonly FindingDraft[],
@@ -41,8 +47,8 @@ export function unexplainedLosses(
 }
 
 /**
- * Adds the large losses to the open findings.
- * @param comparisons with the previous backup and the baselines, newest first
+ * Adds a finding (a notice to the user) for each directory that has lost many files.
+ * @param comparisons of the new backup with the previous backup and with older reference backups, newest first
  */
 export function withLosses(
   open: readonly FindingDraft[],
@@ -54,8 +60,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // One held backup may not contain every lost file. Also hold older backups if the loss began slowly, and newer
-      // ones if files were added.
+      // A single backup may not contain every lost file, so keep more backups from deletion: older ones if the files
+      // disappeared gradually, and newer ones if files were added in between.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -68,7 +74,10 @@ export function withLosses(
   return findings.map((finding) => withRecountedLoss(finding, context))
 }
 
-/** Adds files whose contents changed since `previous` although their size and modification time did not. */
+/**
+ * Reports possible corruption: files whose contents changed since the previous backup, although their size and
+ * modification time did not.
+ */
 export function withCorruption(
   open: readonly FindingDraft[],
   paths: readonly string[],
@@ -84,7 +93,8 @@ export function withCorruption(
     })
   const [example] = paths
   if (example === undefined || paths.every((path) => isHeld(path))) return [...open]
-  // Merge spreading corruption into one finding, so that it does not send a new alert every night.
+  // Extend the existing corruption report when more files are affected, so that the user does not get a new alert every
+  // night.
   const earlierTrees = open.filter(({kind}) => kind === 'files-corrupted').map(({subject}) => pathOfSubject(subject))
   const tree = commonTree([...paths, ...earlierTrees])
   const files = paths.length === 1 ? quoted(example) : `${counted(paths.length, 'file')}, such as ${quoted(example)},`
@@ -104,7 +114,8 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const {earlier} = comparison
   const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
   const all = earlier.files.filter(isJudged)
-  // Leave files with an explained loss out of the total. They would make the share of unexplained losses look smaller.
+  // Do not count files whose loss is routine or already reported. Including them in the total would make the share of
+  // unexpectedly lost files look smaller.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, criticalFileLosses(unexplained, all, context.roots)))
@@ -133,12 +144,18 @@ function areSiblingsDisappearing(
   return [...newDirectories].some((path) => parentOf(path) === parent && withoutNumbers(path) === series)
 }
 
-/** True if a loss is just another version of a frequently edited file, which does not justify an extra hold. */
+/**
+ * True if a file was merely edited again. Keeping another backup from deletion for each version of such a file is not
+ * worthwhile.
+ */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
 }
 
-/** Adds the hold of `draft` to an open finding about the same tree, or else adds the draft. */
+/**
+ * Adds a new finding to the list. If an open finding already covers the same directory, merges the two instead, so that
+ * it also keeps the new finding's backup from deletion.
+ */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
   const related = findings.filter(
@@ -154,7 +171,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Recounts the loss of a finding against the held backup that has most of the lost files, and lists that hold first.
+ * Updates the number of lost files in a finding. Of the backups that the finding keeps from deletion, the one with the
+ * most lost files is used for the count and listed first.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

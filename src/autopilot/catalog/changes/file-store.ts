@@ -22,8 +22,8 @@ interface Page {
 }
 
 /**
- * Compact storage for the entries of file lists that are being compared. Lists share their paths and unchanged entries,
- * and every other entry takes 40 bytes. As objects, each list of 400,000 files would take 100 MB.
+ * Compact in-memory storage for file lists that are being compared. Paths and unchanged entries are stored once for all
+ * lists, and each entry takes 40 bytes. As plain objects, each list of 400,000 files would take 100 MB.
  */
 export class FileStore {
   readonly #paths: string[] = []
@@ -60,7 +60,7 @@ export class FileStore {
     return this.rowCount++
   }
 
-  /** Returns a new view of a row each time, so compare entries by path and not by identity. */
+  /** Returns the file entry in a row. Each call creates a new object, so compare entries by path and not with `===`. */
   at(row: number): FileEntry {
     return new Row(this.#paths, this.#pageOf(row), startOf(row))
   }

@@ -3,8 +3,8 @@ import {FileStore} from './file-store.js'
 import {RowSelection} from './selection.js'
 
 /**
- * The file list of a backup, as rows of a store. Iterating over the table gives all entries. The methods see only regular files
- * and hard links, and only the later entry of a path that is listed twice.
+ * The file list of a backup, kept in compact form in a `FileStore`. Iterating over the table gives all entries, but the
+ * other methods see only regular files and hard links. If a path is listed twice, those methods use the later entry.
  */
 export class FileTable implements Iterable<FileEntry> {
   #rows: Int32Array
@@ -61,10 +61,10 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Returns the files for which `isChanged` is true. Files whose row is shared by both tables are skipped without
+   * Returns the files for which `isChanged` is true. Files with identical entries in both tables are skipped without
    * calling it.
    * @param other a table in the same store
-   * @param suspects paths that may have changed although they are listed identically
+   * @param suspects paths that may have changed although their entries are identical
    */
   changedFrom(
     other: FileTable,

@@ -16,21 +16,22 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * The last run whose losses were added to `turnovers`. Prevents counting them twice when a comparison is repeated
-   * after a damaged backup.
+   * The last backup run whose lost files were counted in the `turnovers` statistics. Prevents counting them twice when
+   * a comparison is repeated after a damaged backup.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
-  /** Directories whose loss the user has acknowledged. They are no longer compared with backups from before `time`. */
+  /**
+   * Directories in which the user has acknowledged that files were lost. They are no longer compared with backups from
+   * before `time`.
+   */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
   /**
-   * Hashed paths of files that changed without a new modification time. A second such change is blamed on a program,
-   * not on corruption.
+   * Hashed paths of files whose contents changed without a new modification time. If that happens to the same file
+   * again, the cause is assumed to be a program and not corruption.
    */
   readonly rewritten?: readonly string[]
-  /**
-   * Components that have been empty before, such as an inbox. They may lose all of their few files without a finding.
-   */
+  /** Backed-up folders that have been empty before, such as an inbox. Losing all of their few files is not reported. */
   readonly onceEmpty?: readonly string[]
 }
 
@@ -41,11 +42,14 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly components: readonly Component[]
   readonly history: FileHistory
   readonly findings: readonly Finding[]
-  /** The current findings about components. Files in those components are not reported again as lost. */
+  /**
+   * The problems already reported about entire disks, volumes or paths. The files in them are not reported again as
+   * lost.
+   */
   readonly componentFindings: readonly FindingDraft[]
 }
 
-/** Returns the current findings about lost and corrupted files. */
+/** Reports the files that were lost or corrupted since earlier backups. */
 export function inspectFiles(input: FileInput): {findings: FindingDraft[]; history: FileHistory} {
   const {now, previous, history, comparisonWith} = input
   const accepted = acceptedTrees(input)
@@ -112,7 +116,10 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
   return kind === 'files-lost' || kind === 'files-corrupted'
 }
 
-/** Counts a repeated change without a new modification time as an ordinary edit, which is reported if it affects many files. */
+/**
+ * Treats a file as edited instead of corrupted if it has changed without a new modification time before. Edits are
+ * reported only if they affect many files.
+ */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
   if (rewritten.size === 0) return comparison
   const losses = comparison.losses.map((loss): Loss =>
@@ -132,7 +139,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
     .flatMap((draft) => pathsOfFinding(draft, input))
   const roots = (previous?.components ?? input.components)
     .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
-    // An auto-detected SQLite database counts as an ordinary file in its folder, not as a separate component.
+    // When looking for lost files, treat an auto-detected SQLite database as an ordinary file in its folder, not as a
+    // separately backed-up path.
     .filter(({database, mayBeEmpty}) => database === undefined || mayBeEmpty === undefined)
     .flatMap((component) => pathsOf(component))
   return {
@@ -147,10 +155,10 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
   }
 }
 
-/** Returns the backups that losses are measured against, newest first. */
+/** Returns the earlier backups that the new backup is compared with to find lost files, newest first. */
 function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
-  // A remounted disk may have only some of its files. So compare with the held backup once more before its finding is
-  // resolved.
+  // A disk that was missing may come back with only some of its files. Before closing the alert, compare once more with
+  // the last backup from before the disk went missing.
   const ending = findings
     .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
     .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
@@ -160,13 +168,13 @@ function referenceBackups({previous, history, findings, componentFindings}: File
 }
 
 /**
- * Returns the directories whose loss was acknowledged. Acknowledging accepts only the state of the previous backup,
- * which the user was alerted about.
+ * Returns the directories in which the user has acknowledged lost files. An acknowledgement covers only files lost up
+ * to the previous backup, because the alert was about those.
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Skip acknowledged `component-problem` findings. They stay recorded as long as the problem lasts, and would hide
-  // slow losses all that time.
+  // Skip acknowledged `component-problem` findings. They stay recorded as long as the problem lasts, so gradual file
+  // loss in that component would go unreported for all that time.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -190,8 +198,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, an overwritten file that kept its size and time looks intact. So resolve the finding only if the
-  // files visibly changed back.
+  // Without checksums, an overwritten file that kept its size and time looks intact. So treat the files as restored
+  // only if their size or time has visibly changed back.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

@@ -43,12 +43,13 @@ function identifiersOf(components: readonly Component[]): string[] {
 }
 
 /**
- * Detects data loss in a guest by its backup size, because guests have no file lists. Comparing with a baseline reveals
- * slow losses too.
+ * Detects data loss in a guest by a drop in its backup size, because guest backups have no file lists. The size is also
+ * compared with an older reference backup, to detect gradual loss.
  */
 export function inspectSize(input: GuestInput): {findings: FindingDraft[]; history: BaselineHistory} {
   const {earlier, findings, history, now, previous, service, sizeBytes} = input
-  // Keep size findings open even if the backup grows again, because growth does not prove that the lost data is back.
+  // Keep reporting a drop in backup size even if the backup grows again, because growth does not prove that the lost
+  // data is back.
   const open = findings
     .filter((finding) => finding.kind === 'size-dropped' && isOpen(finding))
     .map((finding) => unchangedDraft(finding))
@@ -72,7 +73,8 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // A slow loss that continues after it was reported needs no further hold.
+  // If a drop in backup size has already been reported, a backup is already kept from deletion. Do not keep another
+  // one.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
     // Track the largest loss so far, so that a fluctuating backup size is not mistaken for a growing loss.

@@ -11,7 +11,7 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-/** Turns `x.jpg.locked` into `x.jpg`. Keeps the number of a rotated log. */
+/** Removes the last extension: turns `x.jpg.locked` into `x.jpg`. A numeric extension, as in `syslog.1`, is kept. */
 export function withoutSuffix(path: string): string {
   return path.replace(/\.(?!\d+$)[^./]+$/, '')
 }
@@ -37,7 +37,7 @@ export function withoutNumbers(path: string): string {
     .join('/')
 }
 
-/** Returns a key of fixed length for the history, however long the text is. */
+/** Returns a 16-character hash of a text, so that long paths take little space in the state database. */
 export function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
@@ -46,9 +46,11 @@ export function shortHash(text: string): string {
 const JOURNAL = /-(?:journal|shm|wal)$/
 
 /**
- * Returns a test for paths whose changes are never reported: journals, directories with a `CACHEDIR.TAG`, and `patterns`.
+ * Returns a predicate for paths whose changes are never reported: SQLite journal files, directories with a
+ * `CACHEDIR.TAG`, and matches of `patterns`.
  * @param patterns absolute paths, or names that match at any depth; `*` and `?` match within one name
- * @param previous tags count only if the previous backup had them, so that a new tag cannot hide a loss
+ * @param previous the files of the previous backup. Only its `CACHEDIR.TAG` files count, so that adding a tag cannot
+ * hide lost files.
  */
 export function volatileTest(patterns: readonly string[], previous: Iterable<FileEntry>): (path: string) => boolean {
   const tagged = new Set<string>()

@@ -6,17 +6,23 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * A group's losses are routine once it has lost this multiple of its peak file count. A one-time loss, however slow,
- * cannot reach that: files must be added and deleted repeatedly.
+ * Deletions in a group of similar files count as routine once their total reaches this multiple of the group's largest
+ * size. Only a group whose files are repeatedly added and deleted, such as a cache, can reach that.
  */
 const ROUTINE_TURNOVER = 1.5
-/** The losses of one night are not routine if they exceed the largest earlier nightly loss by this factor. */
+/**
+ * Even where files are routinely deleted, one night's deletions count as unusual if they exceed the previous nightly
+ * maximum by this factor.
+ */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
 const PEAK_HALF_LIFE_MS = 365 * DAY_MS
 const MAX_GROUPS = 1000
 
-/** Statistics on the files lost from a group. All numbers decay over time. */
+/**
+ * Statistics on how many files disappear from a group of similar files, used to recognize routine deletions. All
+ * numbers decay over time.
+ */
 export interface Turnover {
   readonly group: string
   readonly lost: number
@@ -27,12 +33,15 @@ export interface Turnover {
 }
 
 /**
- * A directory in which a loss was reported. All of its newer files form one group, because names may never repeat, as
- * in a download folder.
+ * A directory in which lost files were reported. Its newer files are tracked as one group to learn whether deleting
+ * them is routine. Grouping by name would not work in a download folder, where names never repeat.
  */
 export interface ReportedTree {
   readonly path: string
-  /** The newest modification time among the files that survived the loss, in seconds. Files up to that time are not in the group. */
+  /**
+   * The newest modification time among the files that were not deleted, in seconds. Files up to that time count as
+   * permanent, so deleting them is never routine for the directory as a whole.
+   */
   readonly stableUntil: number
 }
 
@@ -63,14 +72,17 @@ export function grouping(reported: readonly ReportedTree[]): Grouping {
   }
 }
 
-/** Returns a test for routine losses. `latest` is the comparison with the previous backup, which reveals unusual bursts. */
+/**
+ * Returns a predicate that tells whether losing a file is routine, as in a cache or log folder.
+ * @param latest the comparison with the previous backup, used to detect an unusually large number of deletions
+ */
 export function routineTest(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Counting needs a pass over all files, so skip the groups that cannot be routine.
+  // Counting needs a pass over all files, so skip the file groups with too few past deletions to count as routine.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -102,7 +114,10 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
   return rotated
 }
 
-/** Updates the turnover statistics with the losses since the previous backup, which was made `elapsedMs` ago. */
+/**
+ * Adds the files lost since the previous backup to the statistics on routine deletions. That backup was made
+ * `elapsedMs` ago.
+ */
 export function recordTurnover(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,
@@ -130,7 +145,10 @@ export function recordTurnover(
     .slice(0, MAX_GROUPS)
 }
 
-/** Forgets the losses of files that were restored: restoring them shows that their loss was not routine. */
+/**
+ * Resets the deletion statistics for files that the user has restored, because restoring them shows that their deletion
+ * was not routine.
+ */
 export function forgetTurnover(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,

@@ -12,14 +12,15 @@ const MIN_ROWS = 100
 /** Applications purge old history, but rarely more than this share of all rows at once. */
 const LOST_SHARE = 0.75
 /**
- * The number of non-empty tables is compared only from this many on. In a smaller database, emptying a few tables is
- * normal.
+ * A drop in the number of non-empty tables is reported only for databases that had at least this many. In a smaller
+ * database, emptying a few tables is normal.
  */
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the data paths of database servers that are checked by row counts instead of by files. Their files change
- * constantly, and a dump replaces them when possible. A server that was never dumped is still checked by its files.
+ * Returns the data directories of database servers in which data loss is detected by counting rows instead of comparing
+ * files. Their files change constantly, and the backup contains a dump instead when possible. Servers that were never
+ * dumped are not included.
  */
 export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
@@ -29,8 +30,8 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
 }
 
 /**
- * Reports databases that have lost most of their rows, as after a server has created a new, empty data directory. The sizes of
- * their files do not show that. A finding is resolved when half of the rows are back.
+ * Reports databases that have lost most of their rows, for example because the server started with a new, empty data
+ * directory. File sizes do not reveal such a loss. The report is closed when half of the rows are back.
  */
 export function inspectRows(context: ComponentContext, earlier: readonly Receipt[]): FindingDraft[] {
   const {components, findings, isVolatile, service} = context
@@ -66,7 +67,8 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
 function lossBetween(before: Counts, now: Counts): string | undefined {
   if (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE))
     return `${counted(now.rows, 'row')}, down from ${before.rows}`
-  // A new installation can have almost as many rows as a used one: Immich imports 200,000 place names.
+  // Also compare the number of non-empty tables, because a freshly reset database can have almost as many rows as a
+  // used one. For example, Immich imports 200,000 place names on installation.
   const [filledBefore, filled] = [before.filledTables ?? 0, now.filledTables ?? Infinity]
   if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore)
     return `rows in ${counted(filled, 'table')}, down from ${filledBefore}`

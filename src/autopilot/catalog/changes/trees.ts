@@ -4,16 +4,17 @@ import {isGone, type Loss} from './compare.js'
 import {parentOf} from './paths.js'
 
 /**
- * Minimum numbers of deleted and of overwritten files for a finding. Smaller numbers are everyday tidying and editing.
+ * The minimum numbers of deleted and of overwritten files that are reported to the user. Smaller numbers are everyday
+ * tidying and editing.
  */
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
 /**
- * With at least this many lost files, losing a quarter of a directory is reported. With fewer, the threshold is a
- * third.
+ * A directory is reported when it has lost a third of its files. If at least this many files are lost, a quarter is
+ * enough.
  */
 const MANY_FILES = 25
-/** If more than this many subdirectories have a large loss, their parent is reported instead. */
+/** If more than this many subdirectories have lost many files, their parent directory is reported instead. */
 const MAX_SEPARATE_TREES = 2
 
 export interface Tally {
@@ -35,9 +36,9 @@ export interface Tree extends Tally {
 }
 
 /**
- * Counts files and losses at every directory level. Does not recurse, because paths may be very deep.
- * @param vital paths that are reported however few files they have
- * @returns children before their parents; the last tree is the root
+ * Counts the total and lost files at every directory level. Avoids recursion, because paths may be very deep.
+ * @param vital critical paths, such as databases, whose loss is reported even if it is only one file
+ * @returns the directories, children before their parents; the last one is the root
  */
 export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, vital: ReadonlySet<string>): Tree[] {
   const root = emptyTree('', undefined)
@@ -67,7 +68,10 @@ export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, v
   return trees
 }
 
-/** Returns a few non-overlapping directories that together contain all large losses. */
+/**
+ * Returns the directories to report as having lost many files. The list is kept short, and no directory in it contains
+ * another.
+ */
 export function damagedTrees(trees: readonly Tree[]): string[] {
   const reports = new Map<Tree, Tree[]>()
   let reported: Tree[] = []
@@ -85,8 +89,8 @@ function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
   for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
   if (below.length === 0) return tree.isVital || isLargeLoss(rest)
   if (rest.total === 0) return below.length > 1
-  // A loss spread over a whole library crosses the threshold in one folder first. Report the parent, instead of each
-  // sibling folder in turn.
+  // When files disappear all over a media library, one folder crosses the alert threshold first. Report the parent
+  // folder once, instead of each sibling folder in turn.
   const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
   return isSpreading || rest.gone * 2 > rest.total
 }

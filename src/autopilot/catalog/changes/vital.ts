@@ -6,14 +6,17 @@ import type {RowSelection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
-/** Only components with at most this many files can have a main file that is not named like a database. */
+/**
+ * In a backed-up folder with at most this many files, losing the main file is reported even if it is not named like a
+ * database.
+ */
 const MAX_SMALL_COMPONENT_FILES = 10
 
 /**
- * Returns the paths whose loss matters although few files are affected: main databases, and small components that lost most of
- * their files or the file with most of their data.
- * @param files the files of the earlier backup that are being judged
- * @param roots the paths of the components
+ * Returns the paths whose loss must be reported even though few files are affected. These are main database files,
+ * folders with few files that lost most of them, and the file that had most of such a folder's data.
+ * @param files the files of the earlier backup that are being checked
+ * @param roots the backed-up paths of the service
  */
 export function criticalFileLosses(
   {losses, arrivals}: Comparison,
@@ -49,8 +52,8 @@ export function criticalFileLosses(
 }
 
 /**
- * Drops deleted files that were replaced, such as dated dumps: a new file has a similar size, and a name that differs
- * only in its numbers.
+ * Filters out deleted files that have a replacement, such as yesterday's database dump. A replacement is a new file of
+ * similar size whose name differs only in its numbers.
  */
 function withoutReplaced(gone: readonly FileEntry[], arrivals: Iterable<FileEntry>): FileEntry[] {
   if (gone.length === 0) return []

@@ -3,19 +3,19 @@ import type {Finding, FindingDraft} from '../records.js'
 import {shortHash} from './paths.js'
 import {quoted, unchangedDraft} from './wording.js'
 
-/** An intermittent warning remains the same finding, unless it stays absent for this long. */
+/** A backup warning that comes and goes is reported only once, unless it stays absent for this long. */
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
 /**
- * Maximum findings about warnings. Further kinds of warning join the newest finding, so that ever-changing warnings
- * cannot alert every night.
+ * How many backup warnings are reported separately per service. Further ones are merged into the newest report, so that
+ * ever-changing warnings cannot send an alert every night.
  */
 const MAX_FINDINGS = 5
 
 export interface SeenWarning {
   /** Hash of the warning without its paths and numbers. */
   readonly class: string
-  /** Subject of the finding that reported this warning. */
+  /** The `subject` of the finding (the notice to the user) in which this warning was reported. */
   readonly subject: string
   readonly seenAt: number
 }
@@ -29,7 +29,10 @@ interface WarningInput {
   readonly seen: readonly SeenWarning[] | undefined
 }
 
-/** Opens one finding for all new kinds of warning, and keeps the findings of recently seen warnings open. */
+/**
+ * Reports the warnings of a backup that were not seen before, together in one notice. Earlier notices stay open while
+ * their warnings keep occurring.
+ */
 export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarning[]} {
   const {service, now, warnings} = input
   const recorded = input.findings.filter(({kind}) => kind === 'source-warning')

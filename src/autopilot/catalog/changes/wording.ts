@@ -10,21 +10,21 @@ export function quoted(text: string): string {
   return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
 }
 
-/** Returns the command that restores the held backup without overwriting anything. */
+/** Returns the command that restores the given backup without overwriting anything. */
 export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
   return `homelab autopilot backup restore ${service} --before ${nextSecond}${isGuest ? '' : ' --to DIR'}`
 }
 
 /**
- * Builds the subject of a finding from a path and a run ID. The run ID makes a later loss at that path a new finding,
- * even after an acknowledgement.
+ * Builds the `subject` that identifies a report of lost data, from a path and a run ID. Because of the run ID, a later
+ * loss at the same path is reported again, even if the user acknowledged the first one.
  */
 export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
 
-/** Returns the path or component name of a subject that `subjectSince` has made. */
+/** Extracts the path or component name from a string built by `subjectSince`. */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
@@ -34,7 +34,9 @@ export function isOpen(finding: Finding): boolean {
   return finding.acknowledgedAt === undefined
 }
 
-/** Returns a draft that keeps a recorded finding unchanged. */
+/**
+ * Converts a recorded finding back into a check result, so that the finding stays as it is instead of being resolved.
+ */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}
 }

@@ -31,7 +31,7 @@ export interface TokenRow {
 }
 
 export interface CredentialOptions extends Pick<AppEnvironment, 'uid' | 'unique'> {
-  /** Names of the services that have a push check. */
+  /** Names of the services that have a push check. Each gets a secret URL at which a user's script checks in. */
   readonly pushServices: readonly string[]
   now(): number
   /**
@@ -41,12 +41,15 @@ export interface CredentialOptions extends Pick<AppEnvironment, 'uid' | 'unique'
 }
 
 const newSecret = (): string => randomBytes(32).toString('base64url')
-/** Returns the path of a service's push secret. The name is hashed, because service names can contain any character. */
+/**
+ * Returns the path of the file with the secret of a service's push (check-in) URL. The file name is a hash, because
+ * service names can contain any character.
+ */
 const pushFile = (service: string): string => `access/push/${createHash('sha256').update(service).digest('hex')}`
 
 /**
- * Stores the dashboard's tokens, push secrets and logouts. Each has its own file in the state folder, so changes need
- * no lock.
+ * Stores the dashboard's tokens, the secrets of push (check-in) URLs, and the list of logged-out sessions. Each has its
+ * own file in the state folder, so changes need no lock.
  */
 export class CredentialFiles implements Credentials {
   /** The last secret read from each file, as a fallback while that file is unreadable. */
@@ -59,10 +62,10 @@ export class CredentialFiles implements Credentials {
     private readonly options: CredentialOptions,
   ) {}
 
-  /** Creates the built-in tokens and the push secrets that are missing, and returns the dashboard token. */
+  /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Versions without a metrics token derived push URLs from the dashboard token. Keep those URLs, because scripts use
-    // them.
+    // Older versions derived the push (check-in) URLs from the dashboard token. Keep those URLs after an upgrade,
+    // because users' scripts call them. A missing metrics token shows that the files come from such a version.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {
@@ -97,7 +100,7 @@ export class CredentialFiles implements Credentials {
     this.#write(ENDED_SESSIONS, lines.join('\n')).orTee(({message}) => this.options.onUnsaved?.(message))
   }
 
-  /** Lists all tokens and push secrets that can be revoked, without their secret values. */
+  /** Lists all tokens and push (check-in) URLs that can be revoked, without their secrets. */
   list(): readonly TokenRow[] {
     const builtIn = [...BUILT_IN].map(([name, scope]) => ({name, scope, file: this.#path(name)}))
     return [
@@ -138,7 +141,8 @@ export class CredentialFiles implements Credentials {
       return ok(row)
     }
 
-    // Older versions derived push URLs from the dashboard token, so save those URLs before the token is replaced.
+    // Older versions derived the push (check-in) URLs from the dashboard token. Save those URLs first, so that
+    // replacing the token does not change them.
     this.prepare()
     const file = row.scope === 'push' ? pushFile(name.slice('push:'.length)) : name
     return this.#write(file, newSecret()).map(() => row)
@@ -153,7 +157,7 @@ export class CredentialFiles implements Credentials {
     return names.filter((name) => NAME.test(name)).flatMap((name) => parse(name).unwrapOr([]))
   }
 
-  /** Returns the expiry and the ID of each session that has logged out and would otherwise still be valid. */
+  /** Returns the expiry time and ID of each logged-out dashboard session that has not expired yet. */
   #savedLogouts(): readonly (readonly string[])[] {
     const text = Result.fromThrowable(() => fs.readFileSync(this.#path(ENDED_SESSIONS), 'utf8'))().unwrapOr('')
     const lines = text.split('\n').map((line) => line.split(' '))

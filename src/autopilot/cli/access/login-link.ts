@@ -8,7 +8,7 @@ import {dashboardBaseUrl, type DashboardAddress} from '../../state/daemons.js'
 import {readDashboardToken} from './credentials.js'
 
 export interface DashboardLogin extends LoginLink {
-  /** Base URL of the dashboard, without a login. */
+  /** Base URL of the dashboard, without a login code. */
   readonly url: string
   /** All base URLs that the daemon listens on. The login code works at each of them. */
   readonly addresses: readonly string[]
@@ -51,12 +51,17 @@ interface StartupLogin {
   readonly token: string
   /** Path of the autopilot's state folder. */
   readonly folder: string
-  /** ` --file FILE` for suggested commands, or an empty string. */
+  /**
+   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
+   */
   readonly fileWords: string
   readonly isTerminal: boolean
 }
 
-/** Returns the lines that `serve` prints at startup. Only a terminal gets login links, because Docker and journald store output. */
+/**
+ * Returns the lines that `autopilot serve` prints at startup. Login links are printed only to a terminal, because
+ * Docker and journald would store them in their logs.
+ */
 export function dashboardLines({fingerprint, urls}: DashboardAddress, login: StartupLogin, now: number): string[] {
   const {fileWords, folder, isTerminal, token} = login
   const links = urls.map((url) => (isTerminal ? createLoginLink(url, token, now).loginUrl : `${url}/`))

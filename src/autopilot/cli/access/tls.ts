@@ -44,8 +44,8 @@ function readCertificate(certFile: string, keyFile: string): Result<Certificate,
 /** Returns the self-signed certificate in the state folder, and creates it if necessary. */
 async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Promise<Certificate> {
   const {folder, now, uid, unique} = options
-  // Detected IP addresses can change at every start, e.g. in Docker, so only a new `--host` or `--listen` name replaces
-  // the certificate.
+  // Regenerate the TLS certificate only if it lacks a name that the user gave in `--host` or `--listen`. Ignore
+  // automatically detected IP addresses, because they can change at every start, for example in Docker.
   const {host} = addressOf(flags.listen)
   const detected = reachableHosts(host, [])
   const required = [...(flags.host ?? []), ...detected.filter((name) => name === host)]

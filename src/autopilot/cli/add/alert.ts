@@ -13,7 +13,7 @@ import {sendTestMessage} from '../test-message.js'
 import {PUBLIC_NTFY} from './questions.js'
 import type {Setting} from './setting-flags.js'
 
-/** Letters and digits that are easy to tell apart, because the topic is typed on a phone. */
+/** Characters for a random ntfy topic name. They are easy to tell apart, because the user types the name on a phone. */
 const LETTERS = 'abcdefghijkmnpqrstuvwxyz23456789'
 
 /**
@@ -28,7 +28,9 @@ export function newTopicUrl(server = PUBLIC_NTFY): Result<Secret, Failure> {
   return ok(new Secret(`${server.replace(/\/+$/, '')}/${topic}`))
 }
 
-/** Explains how to subscribe to an ntfy topic. The text contains the secret topic, so it is only for a terminal. */
+/**
+ * Explains how to subscribe to an ntfy topic. The text contains the secret topic name, so print it only to a terminal.
+ */
 export function subscribeText(url: Secret): string {
   const [, server, topic] = /^(.*)\/([^/]+)$/.exec(url.reveal()) ?? []
   const where = server === PUBLIC_NTFY ? '' : ` on ${server}`
@@ -65,7 +67,8 @@ export function readSecrets(
 }
 
 /**
- * Sends a test alert. Fails with the failure of the channel, and with `check-failed` if the user reports that nothing arrived.
+ * Sends a test alert. Fails with the channel's error if sending fails, and with `check-failed` if the user reports that
+ * nothing arrived.
  * @param mayAsk ask whether the alert has arrived
  * @param newTopic an ntfy topic that the user has to subscribe to first
  */

@@ -22,26 +22,31 @@ export const addFlags = {
   'skip-test': Flags.boolean({description: 'Save without testing, for example while a host is offline.'}),
 }
 
-/** One entry that `autopilot add` tests and saves. */
+/** A new config entry, such as a folder or a notification channel, that `autopilot add` tests and saves. */
 export interface Addition {
-  /** The words before the name in messages, such as `folder`. */
+  /** What to call the new config entry in messages, such as `folder`. */
   readonly noun: string
   readonly name: string
-  /** Secrets by their config key. Each is saved in its own file in the secrets folder. */
+  /** The secrets of the new config entry, by config key. Each is saved in its own file in the secrets folder. */
   readonly secrets?: Readonly<Record<string, Secret>>
   /**
-   * Returns the settings to add. Fails with `already-exists` for a duplicate. It is called again just before saving, because
-   * another command may have changed the config file during the test.
-   * @param secretKeys the keys that refer to `secrets`, such as `url_file`
+   * Returns the settings to add to the config file. Fails with `already-exists` for a duplicate. This is called again
+   * just before saving, because another command may have changed the file in the meantime.
+   * @param secretKeys the config keys that refer to the entry's secrets, such as `url_file`
    */
   insertions(settings: AutopilotSettings, secretKeys: Fields): Result<readonly Insertion[], Failure>
-  /** Tests the entry with settings that include it, and returns a sentence about what worked. A dry run must change nothing. */
+  /**
+   * Tests the new config entry before it is saved, and returns a sentence that says what worked. In a dry run, it must
+   * change nothing.
+   */
   test(autopilot: Autopilot, isDryRun: boolean): PromiseLike<Result<string, Failure>>
-  /** The next step, as a purpose and the words after `homelab autopilot`. */
+  /**
+   * The command to suggest after the entry is added: its purpose, and the arguments that follow `homelab autopilot`.
+   */
   readonly next: readonly [purpose: string, words: string]
 }
 
-/** The config as it would be with an addition. */
+/** The config as it would be after adding the new entry. */
 interface Candidate {
   readonly file: string
   readonly text: string
@@ -49,11 +54,14 @@ interface Candidate {
   readonly settings: AutopilotSettings
 }
 
-/** Base of the `autopilot add` commands. They always edit the config file on this machine, even if it is deployed. */
+/**
+ * Base class of the `autopilot add` commands. They always edit the config file on this machine, even if the autopilot
+ * is deployed to a container.
+ */
 export abstract class AddCommand extends AutopilotCommand {
   protected override readonly needsCurrentFile = true
   protected override readonly needsGuests: boolean | 'later' = 'later'
-  /** The files in which the secrets of the addition were saved, by config key. */
+  /** The files in which the secrets of the new config entry were saved, by config key. */
   protected savedSecrets: Readonly<Record<string, string>> = {}
 
   /** The name of the container in which the autopilot runs; undefined if it runs on this machine. */
@@ -61,14 +69,17 @@ export abstract class AddCommand extends AutopilotCommand {
     return (this.globals as {readonly local?: boolean}).local ? undefined : this.deploymentRecord()?.name
   }
 
-  /** Ends the command if the autopilot is deployed, because a path would then mean a folder in its container. */
+  /**
+   * Refuses a local path if the autopilot is deployed to a container, because it would look for that path inside the
+   * container.
+   */
   protected refuseIfDeployed(folder: string, hint: string): void {
     const {container} = this
     if (container === undefined) return
     this.fail('refused', `the autopilot runs in the container ${container}, not on the machine with ${folder}`, {hint})
   }
 
-  /** Returns the settings as they would be with an addition. Its secrets stay in memory. */
+  /** Returns the settings as they would be after adding a config entry. The entry's secrets are not written to disk. */
   protected async settingsWith(addition: Addition): Promise<AutopilotSettings> {
     const variables: Record<string, string> = {}
     const secretKeys: Record<string, string> = {}
@@ -82,7 +93,7 @@ export abstract class AddCommand extends AutopilotCommand {
     return (await this.unwrap(this.candidate(addition, secretKeys, guests, variables))).settings
   }
 
-  /** Tests an addition, saves it, and names the next step. */
+  /** Tests a new config entry, saves it, and suggests which command to run next. */
   protected async add(addition: Addition, flags: {'dry-run': boolean; 'skip-test': boolean}): Promise<object> {
     const {name, noun} = addition
     const dryRun = flags['dry-run']
@@ -143,7 +154,7 @@ export abstract class AddCommand extends AutopilotCommand {
     return guests === undefined ? [] : (await this.open()).state.guests(file)
   }
 
-  /** Reads the config again, applies an addition to its text, and validates the result. */
+  /** Reads the config file again, adds the new entry to its text, and validates the result. */
   private candidate(
     addition: Addition,
     secretKeys: Fields,
@@ -173,7 +184,10 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 }
 
-/** Returns the config file or the file in `services.d` that has the entry of a service; undefined if none has. */
+/**
+ * Returns the file that defines a service: the config file, or a file in `services.d`. Returns undefined if the service
+ * is not defined.
+ */
 export function fileWithService(configFile: string, name: string | undefined): string | undefined {
   if (name === undefined) return undefined
   return [configFile, ...serviceFiles(configFile)].find((file) => definesService(existingText(file) ?? '', name))

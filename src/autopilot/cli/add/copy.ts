@@ -17,20 +17,23 @@ import {destinationsOf} from '../../settings/target.js'
 import {isFolderResponsive, isSameAddress} from '../../state/backup-folder.js'
 import {checkWritable, isSameDisk, localPath} from './folders.js'
 
-/** The `max_age` of a disk that is connected about once a week. */
+/**
+ * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
+ * connected about once a week.
+ */
 export const REMOVABLE_MAX_AGE = '10d'
 
 const EXISTING_REPOSITORY = 'The destination already has a restic repository. Pass its password with --password-file'
 
-/** A destination for copies, with the config key that its address belongs under. */
+/** A destination for backup copies, together with the config key for its type of address. */
 export interface CopyAddress {
   readonly key: 'repository' | 'root' | 'storage'
   readonly address: string
 }
 
 /**
- * Decides whether a typed destination is a restic URL, a folder or a Proxmox VE storage. Fails with `usage` if a URL contains a
- * password.
+ * Decides whether a destination entered by the user is a restic URL, a folder or a Proxmox VE storage. Fails with
+ * `usage` if a URL contains a password.
  */
 export function parseDestination(typed: string, environment: AppEnvironment): Result<CopyAddress, Failure> {
   if (hasPasswordInUrl(typed)) {
@@ -48,7 +51,10 @@ export function parseDestination(typed: string, environment: AppEnvironment): Re
   return ok({key: 'root', address: localPath(typed, environment)})
 }
 
-/** Returns the name of the folder or storage, or the kind of repository, such as `sftp`. */
+/**
+ * Returns the default name for a new destination: the name of its folder or storage, or the repository type, such as
+ * `sftp`.
+ */
 export function destinationName({address, key}: CopyAddress): string {
   return validName(key === 'repository' ? address.split(':')[0]! : path.basename(address), 'copy')
 }
@@ -88,9 +94,10 @@ export async function sharedDiskWarning(
 }
 
 /**
- * Checks that copies can be stored at a destination. Unless `autopilot` is read-only, also prepares the destination as its first
- * copy would: marks the disk and creates the restic repository. Fails with `not-found` for a missing folder or storage, with
- * `permission` for a read-only folder, with `refused` for a disk that is not mounted, and with the failures of restic.
+ * Checks that backup copies can be stored at a destination. Unless the autopilot was opened read-only, also prepares
+ * it: writes an ID file to the disk and creates the restic repository. Fails with `not-found` for a missing folder or
+ * storage, with `permission` for a read-only folder, and with `refused` for a disk that is not mounted. Passes on
+ * restic's errors.
  */
 export function prepareDestination(autopilot: Autopilot, destination: DestinationSettings): Async<void> {
   const {backup} = destination
@@ -116,7 +123,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
     if (repository !== undefined) {
       const site = yield* locate(autopilot, destination, repository, create)
       const opened = yield* create ? ensureRepository(autopilot, site) : findRepository(autopilot, site)
-      // Only reading from an existing repository proves that the password is right.
+      // Read from the restic repository if it already exists, because nothing else proves that the password is right.
       if (opened !== undefined) yield* opened.repository.identify()
     }
 
@@ -124,7 +131,10 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
   }).mapErr((failed) => (failed.message.includes('wrong password') ? {...failed, hint: EXISTING_REPOSITORY} : failed))
 }
 
-/** A new folder on a mounted disk is created. A missing folder on the system disk is more likely a missing mount point. */
+/**
+ * Fails with `not-found` if a destination folder is missing and would be created on the system disk. That usually means
+ * that the intended disk is not mounted.
+ */
 function checkConnected(folder: string): Result<void, Failure> {
   if (fs.existsSync(folder) || !isSameDisk(folder, '/')) return ok()
   return fail('not-found', `${folder} does not exist`, {hint: 'Mount its disk or create the folder, and try again'})

@@ -7,12 +7,18 @@ import type {Async} from '../../catalog/payload.js'
 import {query, tagged} from '../../programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../../programs/program.js'
 
-/** Looks only three levels deep, so that a large folder does not delay the command. */
+/**
+ * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large
+ * folder does not delay the command.
+ */
 const INSPECT = `if [ ! -e "$1" ]; then printf 'missing %s\\0' "$1"
 elif [ ! -r "$1" ] || { [ -d "$1" ] && [ ! -x "$1" ]; }; then printf 'denied %s\\0' "$1"
 else find -H "$1" -maxdepth 3 ! -type l ! -readable -printf 'unreadable %p\\0' -quit 2>/dev/null || true; fi`
 
-/** Returns the absolute path for a typed one. No shell has expanded the `~` in an answer to a question. */
+/**
+ * Converts a path entered by the user to an absolute path. Also expands `~`, because no shell does that for an answer
+ * to a prompt.
+ */
 export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
   return path.resolve(
     cwd,
@@ -46,7 +52,7 @@ export function closestExisting(folder: string): string {
 /** Fails with `permission` if backups cannot be stored in a folder on this machine. The folder need not exist yet. */
 export function checkWritable(folder: string): Result<void, Failure> {
   try {
-    // With the slash, a regular file fails as well.
+    // The trailing slash makes the access check fail if the path is a regular file instead of a folder.
     fs.accessSync(`${closestExisting(folder)}/`, fs.constants.W_OK | fs.constants.X_OK)
     return ok()
   } catch (error) {

@@ -12,15 +12,18 @@ import {checkWritable, localPath} from './folders.js'
 
 export const PUBLIC_NTFY = 'https://ntfy.sh'
 
-/** Without this, a question would offer the values of shell completion. */
+/** Makes a prompt accept free text. By default, it would offer the shell completion values as choices. */
 export const typedAnswer = {choices: () => []}
 
-/** Drops the questions that the command line has answered. */
+/** Drops the prompts whose answers were already given on the command line. */
 export function unanswered(questions: readonly Question[], {args, flags}: Typed): Question[] {
   return questions.filter(({key}) => (key.startsWith('--') ? flags[key.slice(2)] : args[key]) === undefined)
 }
 
-/** @param isLocal false if the folder is on an SSH host, so that it cannot be checked while the user types */
+/**
+ * Returns the prompt for a folder to back up.
+ * @param isLocal false if the folder is on an SSH host, so that it cannot be checked while the user types
+ */
 export function folderQuestion(key: string, environment: AppEnvironment, isLocal = true): Question {
   return {
     ...typedAnswer,
@@ -67,7 +70,10 @@ export function ntfyServerQuestion(key: string): Question {
   }
 }
 
-/** Returns the questions of `autopilot add copy`. If the destination was given, the defaults apply to the rest. */
+/**
+ * Returns the prompts of `autopilot add copy`. If the destination was given on the command line, nothing is asked and
+ * defaults are used.
+ */
 export function copyQuestions(typed: Typed, environment: AppEnvironment): Question[] {
   if (typed.args['destination'] !== undefined) return []
   const parsed = (answers: Answers) => parseDestination(answers['destination']?.[0] ?? '', environment)

@@ -34,7 +34,7 @@ interface ServiceFlags {
   readonly root?: string | undefined
 }
 
-/** What differs between a folder and a Compose project. */
+/** The properties of a new service that depend on whether it is a folder or a Compose project. */
 interface NewService {
   readonly noun: string
   readonly type: string
@@ -47,7 +47,10 @@ interface NewService {
 
 /** Base of the commands that add a service whose files are backed up. */
 export abstract class AddServiceCommand extends AddCommand {
-  /** Asks for the path. If the path was given, the name is not asked for either. */
+  /**
+   * Returns the prompt for the new service's path. If the path was given on the command line, the prompt for the name
+   * is skipped too.
+   */
   protected abstract pathQuestion(host: string | undefined): Question
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
@@ -114,7 +117,8 @@ export abstract class AddServiceCommand extends AddCommand {
     return safeTry(async function* () {
       for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
       yield* drivers.source(service).check()
-      // The backup folder of a deployed autopilot is in its container.
+      // Do not test the backup folder if the autopilot is deployed to a container, because the folder is in that
+      // container.
       if (isDeployed) return ok(`${folder} is readable`)
       const destination = yield* drivers.destination(primaryTarget(settings, service))
       const address = yield* destination.describe()
@@ -132,12 +136,18 @@ export function serviceName(folder: string): string {
   return validName(path.basename(folder), 'folder')
 }
 
-/** `autopilot init --host` calls this machine `localhost`, so that works here too. */
+/**
+ * Returns the SSH host from `--host`, or undefined for this machine. `localhost` also means this machine, as it does in
+ * `autopilot init`.
+ */
 function hostFlag({host}: {readonly host?: unknown}): string | undefined {
   return typeof host === 'string' && host !== 'localhost' ? host : undefined
 }
 
-/** Sets `backup.root` for the first service with files. Changing it later would hide the existing backups. */
+/**
+ * Sets the backup folder (`backup.root`) when the first file-based service is added. Fails with `conflict` on an
+ * attempt to change it later, because the existing backups would no longer be found.
+ */
 function rootInsertions({backup}: AutopilotSettings, root: string | undefined): Result<Insertion[], Failure> {
   if (storesFiles(backup)) {
     if (root === undefined || root === backup.root) return ok([])

@@ -18,23 +18,29 @@ export interface Kind {
   readonly settings?: ChannelSettings
 }
 
-/** A setting of a kind, as the command line sees it. */
+/** A setting of a notification channel or health check, presented as a command-line flag. */
 export interface Setting {
   readonly key: string
-  /** Without the dashes. The flag of a secret names a file, so that the secret is not in the command line. */
+  /**
+   * The name of the flag, without leading dashes. For a secret, the flag takes a file name, so that the secret stays
+   * off the command line.
+   */
   readonly flag: string
-  /** The first sentence of the description, without its period. */
+  /** The setting's label in prompts and help: the first sentence of its description, without the period. */
   readonly label: string
   readonly isRequired: boolean
-  /** Absent for a secret. */
+  /** The schema that validates the setting's value. Absent if the setting is a secret. */
   readonly schema?: z.ZodMiniType
   readonly defaultValue?: unknown
 }
 
-/** The answer that leaves an optional setting out. */
+/** What the user answers at a prompt to skip an optional setting. */
 const NONE = 'none'
 
-/** Returns the settings of a kind, except for maps, which a flag cannot express, and for alternative names. */
+/**
+ * Returns the settings of a channel or check type that can be given as flags. Omits aliases, and key-value maps, which
+ * a flag cannot express.
+ */
 export function settingsOf({settings = {}, type}: Kind): Setting[] {
   return Object.entries(settings).flatMap(([key, setting]): Setting | [] => {
     const flag = key.replaceAll('_', '-')
@@ -43,13 +49,17 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
     if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
-    // The config file has other ways to name the command of a `command` check, but the command line does not.
+    // A setting that is named after its check type, such as `command`, is required on the command line. It is optional
+    // only in the config file, which has alternative keys for it.
     const isRequired = inner === setting || key === type
     return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
   })
 }
 
-/** Returns one flag for each setting of the kinds. Its help names the kinds that have the setting. */
+/**
+ * Returns one flag for each setting of these channel or check types. The help text of a flag names the types that it
+ * applies to.
+ */
 export function settingFlags(kinds: readonly Kind[]): Interfaces.FlagInput {
   const all = kinds.flatMap((kind) => settingsOf(kind).map((setting) => ({...setting, type: kind.type})))
   const flags: Interfaces.FlagInput = {}
@@ -73,7 +83,10 @@ export function settingFlags(kinds: readonly Kind[]): Interfaces.FlagInput {
   return flags
 }
 
-/** People will try `--url` for a webhook. This hidden flag explains what to use instead. */
+/**
+ * Defines a hidden flag that rejects a secret on the command line, such as `--url` for a webhook. Its error explains
+ * how to pass the secret safely.
+ */
 function refusedSecretFlag(fileFlag: string) {
   const refusal = failure('usage', 'a secret cannot be passed as a flag, because other users can see command lines', {
     hint: `Omit the flag to be asked, or use --${fileFlag} FILE (- for stdin)`,
@@ -82,9 +95,9 @@ function refusedSecretFlag(fileFlag: string) {
 }
 
 /**
- * Returns the questions for the argument `type` and for the settings of the chosen kind. Secrets are asked for separately, because
- * answers are shown.
- * @param asksOptional selects optional settings to ask for, which is done only if the type was asked for too
+ * Returns the prompts for choosing a channel or check type, and for the settings of that type. Secrets are asked for
+ * separately, because these prompts echo the answers.
+ * @param asksOptional selects optional settings to ask for; used only if the type was not given on the command line
  */
 export function kindQuestions(
   ask: string,
@@ -114,8 +127,8 @@ export function kindQuestions(
 }
 
 /**
- * Converts the flags to the settings of a kind, without its secrets. Fails with `usage` if a required flag is missing, if a value is
- * invalid, or if a flag belongs to another kind.
+ * Converts flags to the settings of a channel or check type, except for secrets. Fails with `usage` if a required flag
+ * is missing, if a value is invalid, or if a flag belongs to another type.
  */
 export function readSettings(kind: Kind, kinds: readonly Kind[], flags: Fields, cwd: string): Result<Fields, Failure> {
   const own = settingsOf(kind)
@@ -141,7 +154,10 @@ export function readSettings(kind: Kind, kinds: readonly Kind[], flags: Fields, 
   return ok(values)
 }
 
-/** Flags are text, but a setting may need a number or a list of numbers. Returns undefined if no reading is valid. */
+/**
+ * Converts a flag's text to the type that its setting needs: text, a number or a list of numbers. Returns undefined if
+ * none of them is valid.
+ */
 function parseValue(schema: z.ZodMiniType, given: boolean | string): unknown {
   const readings = [given, Number(given), String(given).split(',').map(Number)]
   return readings.find((value) => schema.safeParse(value).success)

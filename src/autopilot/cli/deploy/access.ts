@@ -13,7 +13,10 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
 
-/** The role that is granted on the ACL path `/`. Older versions put all privileges into this role. */
+/**
+ * The Proxmox role that the autopilot gets on the root ACL path `/`. Older versions put all its privileges into this
+ * one role.
+ */
 const BASE_ROLE = 'HomelabAutopilot'
 const OWN_ROLE = /^HomelabAutopilot(?:-[\da-f]{8})?$/
 const POOLS = [TEST_POOL, RESTORE_POOL]
@@ -37,7 +40,7 @@ export class DeployedAccess extends Service {
   private readonly entries = this.pve.service(EntryService)
   private readonly grants = this.pve.repository(GrantRepository)
 
-  /** Returns the privileges that `grant` would revoke from the container's API token. */
+  /** Returns the privileges that the container's API token would lose if it were given this ACL. */
   revocations(container: string, wanted: Acl): Async<ReturnType<typeof lostPrivileges>> {
     return this.granted().map(({tokens}) => lostPrivileges(tokens.get(tokenOf(container)) ?? new Map(), wanted))
   }
@@ -87,8 +90,8 @@ export class DeployedAccess extends Service {
   }
 
   /**
-   * Deletes a container's API token, privileges and ACL marker. After the last token, also deletes the user, the roles
-   * and empty pools.
+   * Deletes the API token and privileges of an autopilot container, and the ACL entry that identifies it. If this was
+   * the last token, also deletes the autopilot's Proxmox user, roles and empty pools.
    */
   forget(container: string, options: WaitOptions): Async<void> {
     return this.grant(container, new Map(), options)
@@ -98,7 +101,7 @@ export class DeployedAccess extends Service {
       .andThen(() => forgetContainer(this.pve, container, options))
   }
 
-  /** True while the cluster still holds access for this container, no matter which machine deployed it. */
+  /** True if the cluster still grants access to this autopilot container, no matter which machine deployed it. */
   isGranted(container: string): Async<boolean> {
     return this.granted().andThen(({tokens}) =>
       tokens.has(tokenOf(container))

@@ -16,8 +16,8 @@ import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {creationNote, expectContainer, markContainer} from './identity.js'
 
 /**
- * Tag that labels the autopilot's container for users. Anyone can set a tag, so it never decides which container
- * receives secrets.
+ * Tag that labels the autopilot's container for users. It is never used to identify the container before sending it
+ * secrets, because anyone can set a tag.
  */
 export const TAG = 'homelab-autopilot'
 /** Default container template: the newest Debian template that the cluster has or can download. */
@@ -32,8 +32,8 @@ export interface ContainerPlan {
 }
 
 /**
- * Plans to create the autopilot's container, or to finish and start an existing one. Fails on the simulator, and with
- * the same failures as planning `lxc create`.
+ * Plans to create the autopilot's container, or to finish setting up and start an existing one. Fails if the cluster is
+ * a simulator. Can also fail for the same reasons as `lxc create`.
  */
 export function planContainer(
   pve: Pve,
@@ -54,7 +54,8 @@ export function planContainer(
     const chosen = {...usual, ...flags, description}
     const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
     if (existing !== undefined) {
-      // Do not compare an existing container's settings, because the flags apply only to the first deployment.
+      // Accept an existing container even if its settings differ from the flags, because the flags apply only to the
+      // first deployment.
       const expected = {...creations.expected(order!.request), settings: undefined}
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({

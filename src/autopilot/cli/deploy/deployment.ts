@@ -132,7 +132,8 @@ export class Deployment {
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
       ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
-      // Wait for running jobs again, because older versions ignore the pause file and may have started another job.
+      // Wait for running jobs a second time. An older autopilot version ignores the request not to start new jobs, and
+      // may have started one since.
       this.waitStep(inside),
       [
         'start the autopilot',
@@ -276,7 +277,8 @@ export class Deployment {
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
     return inside.run('archive the autopilot state', pack).andThen((text) => {
-      // After an interrupted deployment, the container may have no state. Keep the previously saved state in that case.
+      // After an interrupted deployment, the container may have no state folder. In that case, keep the copy of the
+      // state that was saved on this machine earlier.
       if (text !== 'packed') return okAsync(undefined)
       fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
       return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>
@@ -319,8 +321,8 @@ async function copyProgram(inside: DeployedContainer, file: string): Promise<Res
 }
 
 /**
- * Adds a hint to an SSH login failure: a host rejects the new key if it sees a source address that is not in the key's
- * `from=` option.
+ * Adds a hint to an SSH login failure. A likely cause is that the host sees the container under an address that the
+ * key's `from=` restriction does not allow.
  */
 function withAddressHint(problem: string): string {
   return problem.includes('Permission denied (publickey')

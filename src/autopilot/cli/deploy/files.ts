@@ -15,7 +15,7 @@ import {replaceMachineSettings} from '../../file/hypervisor.js'
 
 /** The config folder inside the container. */
 export const FOLDER = '/root/.config/homelab'
-/** Name of the only context in the container. */
+/** Name of the container's only context (saved cluster connection). */
 export const CONTEXT = 'cluster'
 /** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
 const SOURCE = /^(\w+)_(command|env|file)$/
@@ -30,8 +30,9 @@ export interface DeployedFile {
 
 /**
  * Returns the files to deploy: the config file, its services and plugins, and all secrets and files that they refer to.
- * Each secret becomes a separate file, because this machine's variables and commands do not exist in the container.
- * Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line break.
+ * Each secret is written to a file, because the environment variables and commands that supply it here do not exist in
+ * the container. Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line
+ * break.
  */
 export async function filesToDeploy(
   {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,

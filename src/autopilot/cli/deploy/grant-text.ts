@@ -25,8 +25,8 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
 ]
 
 /**
- * Side effects before Proxmox VE 9, which requires Sys.Modify to create a privileged container (`create_vm` in
- * pve-container).
+ * Extra operations that the autopilot's privileges allow before Proxmox VE 9. From version 9 on, creating a privileged
+ * container also requires Sys.Modify (`create_vm` in pve-container).
  */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [
@@ -43,7 +43,7 @@ interface AccessChange {
 }
 
 /**
- * Returns warnings about the extra operations that these grants allow.
+ * Returns warnings about operations that the granted privileges allow beyond what the autopilot needs.
  * @param release major release of Proxmox VE
  */
 export function sideEffects(grants: readonly ApiGrant[], release: number): string[] {
@@ -52,7 +52,10 @@ export function sideEffects(grants: readonly ApiGrant[], release: number): strin
   )
 }
 
-/** Formats each grant with its reasons, then the revoked privileges, for an 80-column terminal. */
+/**
+ * Formats the privileges to be granted with their reasons, followed by the privileges to be revoked, for an 80-column
+ * terminal.
+ */
 export function grantLines({grants, revoked, sideEffects: texts}: AccessChange): string[] {
   const granted = grants.flatMap(({path, reasons}) => [
     `  ${path}${path === '/vms' ? ' (all guests, including future ones)' : ''}`,

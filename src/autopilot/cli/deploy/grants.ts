@@ -10,7 +10,10 @@ export type Acl = ReadonlyMap<string, readonly string[]>
 export interface GrantReason {
   readonly purpose: Purpose
   readonly privileges: readonly string[]
-  /** The services that need this grant. Empty if it is needed for the entire cluster or for future guests. */
+  /**
+   * The services that need these privileges. Empty if they are needed for the entire cluster, or for guests that are
+   * created later.
+   */
   readonly services: readonly string[]
 }
 
@@ -19,8 +22,8 @@ export interface ApiGrant {
   /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
   /**
-   * Why the grant is needed. Empty for an excluded guest, whose ACL entry only stops it from inheriting the privileges
-   * for future guests.
+   * Why the privileges are needed. Empty for an excluded guest. Its ACL entry exists only to block the privileges that
+   * it would otherwise inherit.
    */
   readonly reasons: readonly GrantReason[]
 }
@@ -40,10 +43,11 @@ export function apiGrants({privileges: needs, vmids}: AccessNeeds): ApiGrant[] {
   })
 }
 
-/** Returns the ACL with the fewest entries that gives a login the privileges of all these ACLs. */
+/** Merges several ACLs into one that grants all of their privileges, using as few entries as possible. */
 export function mergeAcls(acls: readonly Acl[]): Acl {
   const merged = new Map<string, readonly string[]>()
-  // Sorting puts each ACL path after its parents, so inherited privileges are known in time.
+  // Sorting puts each ACL path after its parents, so that its inherited privileges are already known when it is
+  // processed.
   for (const path of sorted(acls.flatMap((acl) => [...acl.keys()]))) {
     const privileges = sorted(acls.flatMap((acl) => privilegesOn(acl, path)))
     if (privileges.join() !== privilegesOn(merged, path).join()) merged.set(path, privileges)

@@ -19,18 +19,18 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
- * `deploy` marks its container with an ACL entry that gives an empty group this role on the container's VMID. Names,
- * tags and notes are no proof, because any container owner can copy them. The ACL entry requires Permissions.Modify
- * (`update_acl` in pve-access-control) and grants nothing. Proxmox VE deletes it with the container, so a later guest
- * with the same VMID does not inherit it.
+ * The Proxmox role that identifies the autopilot's container. `deploy` gives it to an empty group on the container's
+ * VMID, so it grants nothing. Names, tags and notes would be no proof, because any container owner can copy them.
+ * Creating an ACL entry requires Permissions.Modify (`update_acl` in pve-access-control). Proxmox VE deletes the entry
+ * with the container, so a later guest with the same VMID does not inherit it.
  */
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random note that identifies a new container until it has its ACL marker. The marker group's comment holds
- * the same note.
+ * Matches the random text that `deploy` writes into the notes of a new container. The same text is stored in a Proxmox
+ * group's comment, and identifies the container until its identifying ACL entry exists.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
@@ -61,8 +61,8 @@ export function deployedContainer(pve: Pve, name: string): Async<Guest | undefin
 }
 
 /**
- * Finds the container given with `--adopt`. Fails with `refused` if it has a different name, or if other users control
- * it.
+ * Finds the existing container that the user wants to reuse for the autopilot (`--adopt`). Fails with `refused` if it
+ * has a different name, or if other users control it.
  */
 export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Guest> {
   return pve
@@ -73,16 +73,16 @@ export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Gu
 }
 
 /**
- * Returns the identifying note for a new container. Reuses the note of an interrupted creation, whose task may still be
- * running.
+ * Returns the unique text to write into a new container's notes, so that it can be recognized later. After an
+ * interrupted creation, returns the same text, because that creation may still be running.
  */
 export function creationNote(pve: Pve, name: string): Async<string> {
   return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
 }
 
 /**
- * Records a container's identifying note before the container is created, so that it is recognized after an
- * interruption.
+ * Records the unique text for a container's notes before the container is created, so that it can be recognized after
+ * an interruption.
  */
 export function expectContainer(pve: Pve, name: string, note: string, options: WaitOptions): Async<unknown> {
   return setComment(pve, name, `${COMMENT}. ${note}`, options)
@@ -101,8 +101,9 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // Check permissions even for a marked container: a user with VM.Allocate on any pool can restore over it and move
-    // it to that pool, and the ACL marker survives.
+    // Check who else has permissions on the container, even if it is already marked as the autopilot's. A user with
+    // VM.Allocate on any pool can restore over the container and move it into that pool. The identifying ACL entry
+    // would survive that.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {
@@ -116,10 +117,7 @@ export function markContainer(
   })
 }
 
-/**
- * True if `deploy` once marked a container with this name, and that container has since been deleted together with its
- * ACL marker.
- */
+/** True if `deploy` once created an autopilot container with this name, and that container has since been deleted. */
 export function isGone(pve: Pve, name: string): Async<boolean> {
   return safeTry(async function* () {
     const groups = yield* pve.repository(GrantRepository).subjects('group')
@@ -165,8 +163,8 @@ function checkName(guest: Guest, name: string): Result<Guest, Failure> {
 }
 
 /**
- * Refuses a container that other users control, because they would get all secrets. Their ACL entry may even predate
- * the container.
+ * Refuses to deploy to a container that other users control, because they would get all secrets. Their permissions on
+ * the VMID may even be older than the container.
  */
 function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool' | 'vmid'>): Async<void> {
   const isOnGuest = ({path}: Grant): boolean =>

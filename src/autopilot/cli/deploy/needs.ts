@@ -26,7 +26,7 @@ export interface ClusterFacts {
   readonly guests: ReadonlyMap<string, GuestFacts>
   /** The VMIDs of all guests, including those that the config file excludes. */
   readonly vmids: readonly number[]
-  /** The storages that receive the backups and copies of guests that are created later. */
+  /** The storages that will receive the backups and copies of guests that are created later. */
   readonly defaultStorages: readonly string[]
   /** The SDN zone of each VNet. */
   readonly zones: ReadonlyMap<string, string>
@@ -52,11 +52,14 @@ export interface Need {
   readonly purpose: Purpose
   /** The service that needs the access. Absent for cluster-wide needs. */
   readonly service?: string
-  /** The service's guest. `vmid` is absent for future guests that `guests: all` will add. */
+  /**
+   * The service's guest. `vmid` is absent if the entry stands for guests that are created later and then backed up
+   * automatically.
+   */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
   /**
-   * Set for future guests that `guests: all` will add. `deploy` grants access to them, but missing access is not
-   * reported as a problem.
+   * Set if the access is for guests that do not exist yet. `deploy` grants it in advance, but it is not reported as a
+   * problem if it is missing.
    */
   readonly isAssumed?: true
 }
@@ -69,9 +72,12 @@ export interface PrivilegeNeed extends Need {
 export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
-  /** The VMIDs of the existing guests, which must not inherit the privileges for future guests. */
+  /**
+   * The VMIDs of the existing guests. They must not inherit the privileges that are granted in advance for guests
+   * created later.
+   */
   readonly vmids: readonly number[]
-  /** The services that get no access, because their VMID is unknown. */
+  /** The services whose guests the autopilot gets no privileges on, because their VMID is unknown. */
   readonly notFound: readonly string[]
   /** The services whose storages and bridges are unknown, because the guest is deleted or its node is offline. */
   readonly unread: readonly string[]
@@ -118,8 +124,8 @@ const TEST_VM = ['VM.Config.CDROM', 'VM.Config.HWType', 'VM.Console']
 const SFTP = /^sftp:(?:\/\/([^/]+)|([^:/]+))/
 
 /**
- * Derives all privileges and SSH access that runs will use. `deploy` grants the result, and `validate --online` tests
- * it. Node upgrades are not included, because they are never scheduled.
+ * Works out all API privileges and SSH access that the autopilot's jobs need. `deploy` grants them, and `validate
+ * --online` tests them. Node upgrades are not included, because they are never scheduled.
  */
 export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): AccessNeeds {
   const services = settings.services.filter((service) => isInCluster(service) && !service.isGone)
@@ -162,8 +168,8 @@ function guestUses(settings: AutopilotSettings, services: readonly ServiceSettin
 }
 
 /**
- * Returns the access needed for future guests: with `guests: all`, each new VM or container becomes a service with
- * default settings.
+ * Returns the access needed for guests that do not exist yet. If the config file has `guests: all`, each new VM or
+ * container becomes a service with default settings.
  */
 function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
   const guest = {backupStorages: facts.defaultStorages, needsRoot: false}
@@ -174,7 +180,7 @@ function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
   })
 }
 
-/** The settings that `guests: all` gives a new guest. */
+/** The default settings of a new guest that is added automatically because the config file has `guests: all`. */
 export function futureService(type: string): ServiceSettings {
   return {name: '', type, backup: true, paths: [], exclude: [], restoreTest: {priority: 'normal'}}
 }
@@ -222,8 +228,8 @@ function serviceUses(
     const {storage} = settings.restoreTests
     const grants: Grants = [
       [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
-      // VM.GuestAgent.Audit only reveals whether the original VM's agent responds. The privilege does not exist before
-      // Proxmox VE 9.
+      // The VM.GuestAgent.Audit privilege is only used to see whether the original VM's guest agent responds. It does
+      // not exist before Proxmox VE 9.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),
       ...(storage === undefined ? [] : [storageGrant(storage)]),

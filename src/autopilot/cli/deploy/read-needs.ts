@@ -20,10 +20,9 @@ import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './n
 const NOT_IDENTIFIED: ReadonlySet<string> = new Set(['ambiguous-name', 'not-found', 'permission'])
 
 /**
- * Reads the config file's guests from the cluster, and derives the access that the autopilot needs. Fails with the
- * API's failure, e.g. `unreachable`.
- * @param login the login that will run the autopilot; the current login may be allowed to restore more than a deployed
- * token
+ * Reads the config file's guests from the cluster, and works out the access that the autopilot needs. Fails with the
+ * API's error, such as `unreachable`.
+ * @param login the login that will run the autopilot, which may be more restricted than the current one
  */
 export function readNeeds(
   pve: Pve,
@@ -34,8 +33,8 @@ export function readNeeds(
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
     const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
-    // Ignore destinations that cannot be resolved, so that the guest still gets its other grants. Scanning the backups
-    // reports them.
+    // Ignore backup destinations that cannot be resolved, so that the autopilot still gets its other privileges for the
+    // guest. The next backup scan reports those destinations.
     const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
     return found.flat()
   }

@@ -14,8 +14,8 @@ import {DeployedKey} from './key.js'
 interface Removal {
   readonly name: string
   /**
-   * The autopilot's container; undefined if it no longer exists. A failure says why the container with that name is not
-   * trusted.
+   * The autopilot's container, or undefined if it no longer exists. An error here explains why the container with that
+   * name is not trusted.
    */
   readonly found: Result<Guest | undefined, Failure>
   readonly record: DeploymentRecord | undefined
@@ -23,7 +23,10 @@ interface Removal {
   readonly flags: Parameters<typeof confirm>[2] & {readonly 'delete-backups': boolean; readonly 'dry-run': boolean}
 }
 
-/** Failure kinds that other users can cause by giving their own containers the autopilot's name. */
+/**
+ * Error kinds which mean that a container has the autopilot's name but may not be the autopilot's. Other users can
+ * cause these errors by naming their own containers that way.
+ */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 
 /** Runs `deploy --remove`. Revokes the API token and the SSH key even if the container is already gone. */

@@ -22,8 +22,9 @@ const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
 /**
- * Shell script that removes the `authorized_keys` lines with the comment $1, except for $line. Other keys are kept,
- * even if the file is unreadable. The file is edited in place, because on Proxmox VE nodes it is a symbolic link.
+ * Shell script that removes the autopilot's old lines from `authorized_keys`: those with the comment $1, except for
+ * $line. Other keys are never lost, even if the file is unreadable. The file is edited in place, because on Proxmox VE
+ * nodes it is a symbolic link.
  */
 const REMOVE_LINES = `others() { LINE=$line awk -v comment="$1" "$2"'($NF != comment || $0 == ENVIRON["LINE"])' authorized_keys; }
 stale=$(others "$1" !) || exit 1
@@ -32,9 +33,13 @@ kept=$(others "$1") && cp -p authorized_keys authorized_keys.homelab && printf '
 fi`
 const IS_NODE = 'homelab:node'
 /**
- * Shell script that makes $3 the only `authorized_keys` line with the comment $1, and prints the host keys. It handles
- * a missing final newline. $2: folder of the forced command. $4: the line to use if the host is a node. $5 and $6: name
- * and source of the forced command.
+ * Shell script that installs the autopilot's SSH key in `authorized_keys`, replacing its earlier lines, and prints the
+ * host keys.
+ * $1: the comment that identifies the key's lines
+ * $2: the folder of the forced command
+ * $3: the new line
+ * $4: the line to use instead if the host is a node
+ * $5 and $6: the file name and source code of the forced command
  */
 const AUTHORIZE_KEY = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
 line=$3
@@ -53,7 +58,7 @@ rm -rf "./$2"; rmdir "\${2%/*}" 2>/dev/null; [ -f authorized_keys ] || exit 0
 line=
 ${REMOVE_LINES}`
 
-/** A host that the autopilot logs in to, addressed the way this machine's ssh reaches it. */
+/** A host that the autopilot logs in to, with the address that ssh on this machine uses for it. */
 export interface ReachedHost {
   /** The SSH destination, e.g. `root@docker1` or a host alias from the OpenSSH config. */
   readonly label: string
@@ -70,8 +75,8 @@ export interface GrantedHost extends ReachedHost {
 /** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
   /**
-   * The hosts, sorted from least to most access, because the last line wins if two hosts share an `authorized_keys`
-   * file.
+   * The SSH hosts, sorted from least to most access. If two hosts share an `authorized_keys` file, the key line that is
+   * written last replaces the other.
    */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
@@ -91,7 +96,8 @@ export interface Acceptance {
   /** The line for `authorized_keys`. */
   readonly line: string
   /**
-   * Used instead of `line` if the account also has the forced command, because a key can have only one forced command.
+   * The `authorized_keys` line to use if the host turns out to be a Proxmox node that already restricts this key. It is
+   * needed because a key can have only one forced command.
    */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}

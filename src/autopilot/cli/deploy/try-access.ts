@@ -64,8 +64,8 @@ export async function testAccess(autopilot: Autopilot, batch: object): Promise<A
 }
 
 /**
- * Returns a finding if a deployed autopilot's API token no longer covers the config file, because a guest is new, has
- * another VMID, or uses another storage or bridge. Returns undefined if the cluster is unreachable.
+ * Reports a problem if a deployed autopilot's API token lacks privileges that the config file now needs. That happens
+ * when a guest is new, or has changed its VMID, storage or bridge. Returns undefined if the cluster is unreachable.
  */
 export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[] | undefined> {
   const found = await safeTry(async function* () {
@@ -122,15 +122,15 @@ function clusterTrials(autopilot: Autopilot, login: string, batch: object, warni
 }
 
 /**
- * Returns the access that an autopilot needs if it is not deployed. It ignores the limits in the `deploy` section, and
- * creates guests outside pools.
+ * Returns the access that the autopilot needs when it runs on this machine instead of in its own container. In that
+ * case, the limits in the config file's `deploy` section do not apply, and guests are created outside pools.
  */
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): Async<AccessNeeds> {
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Finding guests without backups is optional, and VM.GuestAgent.Unrestricted already includes
-      // VM.GuestAgent.Audit.
+      // Do not require these privileges: searching for guests without backups is optional, and
+      // VM.GuestAgent.Unrestricted already includes VM.GuestAgent.Audit.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
@@ -139,7 +139,10 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   })
 }
 
-/** Tests SSH to a node by running a command as root, as runs do. For a non-root SSH user, this also tests sudo. */
+/**
+ * Tests SSH to a node by running a command as root, as the autopilot's jobs do. For a non-root SSH user, this also
+ * tests sudo.
+ */
 function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
   return safeTry(async function* () {
     const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)

@@ -16,8 +16,8 @@ type Backend = BackupSettings['backend']
 
 /** Package managers, and the commands with which they install restic. Homebrew refuses to run as root. */
 const INSTALLERS = [
-  // The install runs even if `apt-get update` fails: one bad source, such as the Proxmox VE enterprise repository, is
-  // enough for that.
+  // Install restic even if `apt-get update` fails. A single bad package source, such as the Proxmox VE enterprise
+  // repository, makes the update fail.
   {manager: 'apt-get', commands: ['apt-get update', 'apt-get install --yes restic']},
   {manager: 'dnf', commands: ['dnf install --assumeyes restic']},
   {manager: 'pacman', commands: ['pacman --sync --noconfirm restic']},
@@ -33,14 +33,17 @@ interface BackendChoice {
   readonly backend?: Backend | undefined
   readonly 'install-restic'?: boolean | undefined
   readonly root: string | undefined
-  /** False if nothing in the new config file uses the backend yet. */
+  /** False if nothing in the new config file uses the backup backend yet. */
   readonly storesFiles: boolean
   /** True if the user is answering questions. */
   readonly isAsked: boolean
   readonly uid: number | undefined
 }
 
-/** Returns the backend for a new config file. Installs restic only if the user agrees or has passed `--install-restic`. */
+/**
+ * Chooses the backup backend (restic or plain files) for a new config file. Installs restic only if the user agrees or
+ * has passed `--install-restic`.
+ */
 export async function chooseBackend(command: BaseCommand, choice: BackendChoice, programs: Programs): Promise<Backend> {
   const {root} = choice
   const existing = root === undefined ? undefined : await existingBackend(root)
@@ -95,8 +98,8 @@ async function installCommand(programs: Programs, uid: number | undefined): Prom
 }
 
 /**
- * Returns the backend of the backups that a folder already holds. Another backend would neither list nor prune those
- * backups.
+ * Returns the backend that wrote the existing backups in a folder. It must be kept, because another backend would
+ * neither list nor prune those backups.
  */
 async function existingBackend(root: string): Promise<Backend | undefined> {
   if (!(await isFolderResponsive(root))) return undefined
@@ -130,7 +133,10 @@ export async function passwordLines(
   return lines
 }
 
-/** Describes how much data the backup folder can hold. Used when the config file has no file services to estimate. */
+/**
+ * Describes how much data the backup folder can hold. Used instead of a size estimate if the config file has no
+ * file-based services yet.
+ */
 export async function capacityLine(settings: AutopilotSettings, now: number): Promise<string | undefined> {
   const {backend, root} = settings.backup
   const free = root === undefined ? undefined : await freeSpace(root)

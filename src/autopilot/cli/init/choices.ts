@@ -26,7 +26,10 @@ export interface Topic {
   readonly file: string
 }
 
-/** Saves a secret in a new file, so that the config file can be shown. Returns the path. */
+/**
+ * Saves a secret in a file of its own, so that the config file contains no secrets and is safe to display. Returns the
+ * path.
+ */
 export function keepSecret(name: string, value: string, environment: AppEnvironment): string {
   const file = unusedSecretFile(name, environment)
   writeSecret(file, value, environment)

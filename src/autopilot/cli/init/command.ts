@@ -58,7 +58,10 @@ export abstract class InitCommand extends DiscoveryCommand {
     return initQuestions(this.clusterFacts, typed, this.environment)
   }
 
-  /** Reads the guests and storages, and estimates the size of the backups with the default answers. */
+  /**
+   * Reads the cluster's guests and storages, and estimates how much space the backups would need with the setup
+   * wizard's default settings.
+   */
   private async readClusterFacts(file: string): Promise<ClusterFacts> {
     const draft = await this.unwrap((await this.use(AutopilotInventory)).draft())
     const {guests, storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
@@ -77,7 +80,8 @@ export abstract class InitCommand extends DiscoveryCommand {
   }
 
   /**
-   * Warns about storages on which the backups will not fit. Only the setup wizard makes the estimate that this needs.
+   * Warns about storages on which the backups will not fit. Does nothing unless the setup wizard ran, because only the
+   * wizard estimates backup sizes.
    */
   protected async warnIfNoSpace(storage: string | undefined, except: readonly string[]): Promise<void> {
     if (this.clusterFacts === undefined) return
@@ -89,7 +93,10 @@ export abstract class InitCommand extends DiscoveryCommand {
       )
   }
 
-  /** Lists the Docker data that no service covers, and reports whether the file backups will fit. */
+  /**
+   * Lists the Docker data that no service backs up, and reports whether the file backups will fit into the backup
+   * folder.
+   */
   protected async reportFileSpace(settings: AutopilotSettings): Promise<void> {
     await reportUncovered(this, await uncoveredData(settings.services, this.programs))
     if (settings.backup.root === undefined) return
@@ -204,8 +211,9 @@ export abstract class InitCommand extends DiscoveryCommand {
   }
 
   /**
-   * Offers to switch to another cluster, and returns true after the switch. Switching needs a new config file, because
-   * guests and storages belong to one cluster. Without a terminal, only warns and names the command.
+   * Offers to switch the autopilot to another cluster, and returns true if the user did. Switching needs a new config
+   * file, because guests and storages belong to one cluster. Without a terminal, only prints a warning with the command
+   * to run.
    */
   private async offerSwitch(
     {file, login}: AutopilotSettings,
@@ -226,8 +234,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     const typed = this.globals.context
     const typedWords = typed === undefined ? [] : ['--context', typed]
     const hint = `To switch: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
-    // With --context, the file would be compared with the guests of the wrong cluster. `hypervisor.host` can be another address
-    // of the same cluster, so it gets only the warning.
+    // Refuse if `--context` selects another cluster, because the config file would be updated from the wrong guests. If
+    // the file sets `hypervisor.host`, only warn, because that may just be another address of the same cluster.
     if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
     await this.warning(`${problem}. ${hint}`)
     return false
@@ -242,7 +250,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     const {file} = result
     const settings = await this.unwrap(this.load({file}))
     const autopilot = await this.openWith(settings, 'read')
-    // Without --file, the steps could find an approved config file in the current folder instead.
+    // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
+    // current folder.
     const isFound = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr('') === file
     const fileArgs = isFound ? [] : ['--file', file]
     const setup = {command: this, autopilot, fileArgs, fileWords}

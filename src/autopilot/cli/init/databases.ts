@@ -9,9 +9,9 @@ import type {DatabasePlan} from '../../settings/database.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 
 /**
- * Returns how the databases of a new service would be captured. `isPaused` is true if a database cannot be dumped, so
- * that the service needs `consistency: pause`. Fails if the service's paths cannot be listed or searched, for example
- * with `not-found` or `unreachable`.
+ * Returns how the databases of a new service would be backed up. `isPaused` is true if a database cannot be dumped, so
+ * that the service must be paused during backups. Fails if the service's paths cannot be listed or searched, for
+ * example with `not-found` or `unreachable`.
  */
 export function proposeDatabases(
   service: ServiceSettings,

@@ -17,7 +17,7 @@ type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
 
 /** The steps of `autopilot init` that find services outside of the cluster. */
 export abstract class DiscoveryCommand extends AutopilotCommand {
-  /** Finds the services on hosts for `--host`. */
+  /** Discovers the services that run on the hosts given with `--host`. */
   protected async onHosts(file: string, hosts: readonly string[], flags: HostFlags): Promise<readonly FoundService[]> {
     const configFile = {file, uid: this.environment.uid}
     const isSimulator = hosts.length > 0 && (await this.usesSimulator())
@@ -46,7 +46,10 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
     return this.withDatabases(file, found, this.programs)
   }
 
-  /** @param usesFile true if the hosts in an existing config file keep their logins */
+  /**
+   * Prepares the logins that are needed to discover services on hosts.
+   * @param usesFile true to reuse the logins of the ESXi hosts in an existing config file
+   */
   private async hostSetup(file: string, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
     const {environment, prompt, runtime, signal} = this
     const existing = usesFile && existingText(file) !== undefined ? await this.unwrap(this.load({file})) : undefined
@@ -60,7 +63,10 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
     }
   }
 
-  /** Says which databases the services have, and adds the setting that some of them need. */
+  /**
+   * Prints the databases found in each service. If a database cannot be dumped, adds the setting that pauses its
+   * service during backups.
+   */
   private async withDatabases(
     file: string,
     hosted: readonly FoundService[],
@@ -84,7 +90,10 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
     return completed
   }
 
-  /** @param file new autopilot file for the current context, for which the answer is remembered */
+  /**
+   * True if the current cluster is a simulator.
+   * @param file a new config file for this cluster, for which the result is cached
+   */
   protected async usesSimulator(file?: string): Promise<boolean> {
     const context = await loadContext(this.environment, this.globals.context, () => {})
     return isSimulated(context.unwrapOr(undefined), this.environment, file)

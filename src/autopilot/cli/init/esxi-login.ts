@@ -61,8 +61,8 @@ export function esxiLogin(target: string, setup: Setup): Async<EsxiLogin> {
 }
 
 /**
- * Returns the certificate fingerprint once the user trusts it. `--yes` is not enough, because the root password is sent
- * to that host.
+ * Asks the user to trust an ESXi host's certificate, and returns its fingerprint. `--yes` does not skip this question,
+ * because the root password is sent to that host.
  */
 function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Setup): Async<string> {
   const expected = flags['esxi-fingerprint'] ?? []

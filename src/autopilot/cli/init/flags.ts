@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 
-/** The flags for the login to the ESXi hosts of `--host`. */
+/** The flags for logging in to the ESXi hosts that are given with `--host`. */
 export const esxiFlags = {
   'esxi-fingerprint': textsFlag(
     'Trust the ESXi host whose TLS certificate has this SHA-256 fingerprint. Can be repeated.',

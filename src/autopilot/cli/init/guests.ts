@@ -2,7 +2,8 @@ import type {BaseCommand} from '../../../cli/base-command.js'
 import type {AutopilotDraft} from '../../hosts/proxmox.js'
 
 /**
- * Warns about guests whose backups stay on their own node, and names the containers that a helper script could update.
+ * Warns about guests whose backups would be stored on the node that they run on. Also lists the containers that a
+ * Proxmox community script could update.
  * @param storage the default storage for backups
  */
 export async function reportGuests(

@@ -2,8 +2,8 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {hasServices, type StartPlan} from './start.js'
 
 /**
- * Lists the commands for what a new setup still lacks.
- * @param fileWords the flag `--file FILE`, or an empty text
+ * Lists the commands that set up what a new config file still lacks, such as alerts or a second copy.
+ * @param fileWords the flag `--file FILE`, or an empty string
  */
 export function nextSteps(
   settings: AutopilotSettings,

@@ -36,7 +36,10 @@ export function initQuestions(
   return unanswered(questions, typed)
 }
 
-/** @param hasOtherServices false if folders are all that the config file can have, so that yes is the default */
+/**
+ * Returns the setup wizard's prompts for backing up a folder.
+ * @param hasOtherServices false if there is nothing else to back up, which makes "yes" the default answer
+ */
 function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
   const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
   const no = {value: '', text: 'Not now', details: 'later: homelab autopilot add folder'}
@@ -143,7 +146,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
   ]
 }
 
-/** Describes a storage, and whether all backups fit if it is chosen. */
+/** Describes a storage in the setup wizard, including whether it has enough space for all backups. */
 function storageChoice(name: string, cluster: ClusterFacts, except: readonly string[]): Choice {
   const own = cluster.storages.filter(({storage}) => storage === name)
   const [first] = own

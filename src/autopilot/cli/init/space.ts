@@ -18,13 +18,13 @@ export interface ClusterFacts {
 interface Space {
   /** Every storage that would get backups. */
   readonly rooms: readonly StorageCapacity[]
-  /** Services whose size or destination is unknown, so that they are missing from `rooms`. */
+  /** Services that are left out of the space estimate, because their size or destination is unknown. */
   readonly unknown: readonly string[]
 }
 
 /**
- * Checks whether the guest backups fit on the storages that the new config file would use. The storage question and the
- * final warning both call this function, so they cannot disagree.
+ * Checks whether the guest backups fit on the storages that the new config file would use. The setup wizard's storage
+ * prompt and its final warning both call this function, so they cannot disagree.
  * @param storage the chosen storage; by default the best one
  * @param except names, VMIDs or selectors of excluded guests
  */

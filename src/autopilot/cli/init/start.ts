@@ -24,13 +24,13 @@ export interface StartPlan {
 export interface Setup {
   readonly command: BaseCommand
   readonly autopilot: Autopilot
-  /** The flags that select the config file, for the commands that run as steps. */
+  /** The flags that select the config file, passed to the follow-up commands that `autopilot init` runs. */
   readonly fileArgs: readonly string[]
-  /** The same flags as text, for suggested commands. */
+  /** The flags that select the config file, as text to append to suggested commands. */
   readonly fileWords: string
 }
 
-/** The outcome of the steps, as fields for the JSON output and as lines for people. */
+/** The outcome of the first backup or of starting the daemon, both as JSON fields and as human-readable lines. */
 export interface Proof {
   readonly fields: object
   readonly lines: readonly string[]
@@ -52,7 +52,8 @@ export async function askStartPlan(
           details: 'systemd is not running here, so it stops when you log out',
         },
   ]
-  // The container needs the standalone binary.
+  // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
+  // needs it.
   if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk())
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
   daemons.push({value: '', text: 'Not yet', details: 'nothing runs on schedule until you start the autopilot'})
@@ -83,15 +84,22 @@ export async function askStartPlan(
   }
 }
 
-/** With `guests: all`, the settings may not list the guests yet. */
+/**
+ * True if the config file has anything to back up. `guests: all` counts even if the guest list has not been fetched
+ * yet.
+ */
 export function hasServices({guests, services}: AutopilotSettings): boolean {
   return guests !== undefined || services.some(({backup}) => backup)
 }
 
-/** Makes the first backup and starts the daemon. `serve` is left to the caller, because it never returns. */
+/**
+ * Makes the first backup and starts the daemon. If the daemon is to run in this terminal, the caller must start it,
+ * because that never returns.
+ */
 export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPlan): Promise<Proof> {
   const proofs: Proof[] = []
-  // Once the autopilot is deployed, the backup runs in its container, which proves that its access works.
+  // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
+  // has the access it needs.
   if (daemon === 'deploy') proofs.push(await deploy(setup))
   // A local daemon starts after the backup, so that the two do not compete for the same services.
   if (firstBackup && hasServices(setup.autopilot.settings)) proofs.push(await backUp(setup))
@@ -146,7 +154,8 @@ async function install(setup: Setup): Promise<Proof> {
   command.progress.stop()
   if (address === undefined)
     return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
-  // `install --start` exits with `partial` if lingering is off, and prints the fix.
+  // `autopilot install --start` exits with a nonzero code if systemd lingering is off, which means that the daemon
+  // stops at logout. That command also prints the fix.
   const survivesLogout = exitCode === 0
   const duration = survivesLogout ? 'also after you log out or reboot' : 'but only until you log out; see the warning'
   const login = dashboardLogin(autopilot, runtime.uid)
@@ -173,7 +182,8 @@ async function runStep({command, fileArgs}: Setup, id: string, ...flags: string[
     ...command.runtime,
     stdout: command.runtime.stderr,
     setExitCode: (code) => void (exitCode = code),
-    // This process may go on to run the daemon, and could not raise its priority again.
+    // Do not let the command lower this process's CPU priority. The process may go on to run the daemon, and could not
+    // raise its priority again.
     lowerPriority: async () => {},
   }
   const redirected = Object.create(config, {options: {value: {...config.options, runtime}}}) as Config

@@ -24,15 +24,16 @@ export function rotatedPaths(file: string): string[] {
 
 /** Writes the daemon's log to the state folder and to the optional `log_file`. A full file is rotated to `FILE.1`. */
 export class DaemonLog {
-  /** Nothing is written to the state folder until this property is set. */
+  /** The state folder. The daemon writes no log there until this property is set. */
   stateFolder: string | undefined
   /** The `log_file` setting, which can change while the daemon runs. */
   logFile: string | undefined
   readonly #failing = new Set<string>()
 
   /**
+   * Creates the writer for the daemon's log.
    * @param now returns ms since 1970
-   * @param warn called once when writing to a file starts to fail, which never stops the daemon
+   * @param warn called once when writing to a log file starts to fail; such a failure never stops the daemon
    */
   constructor(
     private readonly now: () => number,

@@ -5,7 +5,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {rotatedPaths} from './file.js'
 
 const ENTRY = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) ([^]*)$/
-/** A FIFO in place of the log would block without `O_NONBLOCK`. */
+/** Open the log with `O_NONBLOCK`, so that reading does not hang if someone has replaced the file with a FIFO. */
 const FLAGS = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
 
 export interface LogEntry {

@@ -1,7 +1,9 @@
 import {printable, textWidth, truncateMiddle} from '../../../cli/output/text-width.js'
 import {transferText, type TransferStatus} from '../../settings/transfer.js'
 
-/** Limit for progress lines. Lines that scroll off the terminal could not be erased. */
+/**
+ * Maximum number of progress lines. With more, some could scroll off the terminal, where they can no longer be redrawn.
+ */
 const MAX_LINES = 8
 const MIN_NAME_WIDTH = 8
 /**

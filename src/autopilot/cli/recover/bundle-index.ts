@@ -2,8 +2,8 @@ import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 
 /**
- * The recovery bundle's folder for everything except the cluster export. `diff` and `apply` skip it, because its name
- * starts with a dot.
+ * The folder in a recovery bundle that holds everything except the exported cluster configuration. The `diff` and
+ * `apply` commands skip it, because its name starts with a dot.
  */
 export const BUNDLE_FOLDER = '.recovery'
 export const BUNDLE_INDEX = `${BUNDLE_FOLDER}/bundle.json`

@@ -47,7 +47,8 @@ export function readConfig(
   environment: AppEnvironment,
   withSecrets: boolean,
 ): Async<PortableConfig> {
-  // Read the approved copy of a project config file, because reading its secrets runs the commands in it.
+  // Read the copy of the config file that the user has approved. An unapproved version is unsafe, because reading its
+  // secrets runs commands that it defines.
   return (settings.approved?.locate() ?? ok(settings.file)).asyncAndThen((main) =>
     ResultAsync.fromPromise(portableConfig(settings, environment, {main, signal, withSecrets}), (error) =>
       failure(
@@ -67,8 +68,9 @@ export function signingKeyText(autopilot: Autopilot, create: boolean): string | 
 }
 
 /**
- * Collects the recovery bundle for a destination. Only an encrypted destination gets secrets. Fails if the cluster cannot be
- * exported, so that a bundle without the export never replaces a complete one.
+ * Collects the recovery bundle (the configuration needed after a disaster) for a destination. Secrets are included only
+ * if the destination is encrypted. Fails if the cluster's configuration cannot be exported, so that an incomplete
+ * bundle never replaces a complete one.
  */
 export function collectBundle(
   autopilot: Autopilot,
@@ -107,7 +109,7 @@ export function collectBundle(
     const files = new Map([
       ...(exported === undefined ? [] : exportFiles(exported)),
       [BUNDLE_INDEX, `${JSON.stringify(index, undefined, 2)}\n`],
-      // Add a copy of the config file at an obvious path, for users who restore the bundle manually.
+      // Add a copy of the config file at an obvious path, for users who unpack the recovery bundle by hand.
       [`${BUNDLE_FOLDER}/${AUTOPILOT_FILE}`, config.files.find(({path}) => path === AUTOPILOT_FILE)?.text ?? ''],
     ])
     const existing = hasCluster ? yield* reads.once('vmids', () => existingVmids(autopilot)) : []

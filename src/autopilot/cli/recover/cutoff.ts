@@ -7,7 +7,8 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 
 /**
- * Shown before a recovery. An intruder's backups have valid signatures, so only the user can know that they are forged.
+ * A reminder that is shown before a recovery. An intruder can create backups with valid signatures, so the autopilot
+ * cannot detect them. The user must say when the break-in happened.
  */
 export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and may run commands.'
@@ -28,8 +29,9 @@ interface CutoffFlagValues {
 }
 
 /**
- * Parses the break-in flags; returns undefined without `--before`. The time is rounded to seconds, so that a resumed
- * recovery can repeat it exactly. Fails with `usage` if the other flags are used without `--before`.
+ * Parses the flags for recovering after a break-in. Returns undefined without `--before`. The time is rounded to
+ * seconds, so that a resumed recovery can repeat it exactly. Fails with `usage` if the other flags are used without
+ * `--before`.
  * @param now ms since 1970
  */
 export function cutoffOf(flags: CutoffFlagValues, now: number): Result<Cutoff | undefined, Failure> {

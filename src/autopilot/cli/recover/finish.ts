@@ -10,8 +10,8 @@ import type {OpenedRecovery} from './open.js'
 const SUBJECT = 'autopilot'
 
 /**
- * Installs the recovered config file, but does not start the daemon: only the user knows whether the old one has
- * stopped. Fails with `refused` if a file cannot be written.
+ * Installs the recovered config file. Does not start the daemon, because only the user knows whether the previous
+ * daemon has stopped. Fails with `refused` if a file cannot be written.
  */
 export function installAutopilot(
   opened: OpenedRecovery,
@@ -51,7 +51,10 @@ export function startCommand({deployment}: Bundle): [string, ...string[]] {
   return deployment === undefined ? ['install', '--start'] : ['deploy']
 }
 
-/** Replaces the names of mapped storages and nodes in a config file, and preserves all other text. */
+/**
+ * Renames storages and nodes in the text of a config file, using the old-to-new names chosen for the recovery. All
+ * other text is preserved.
+ */
 export function withMapping(text: string, mapping: readonly NameMapping[]): string {
   const edits: {readonly start: number; readonly end: number; readonly to: string}[] = []
   const visitor: visitor = {

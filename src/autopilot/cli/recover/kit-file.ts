@@ -24,7 +24,8 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The config files. Included in the recovery kit only if no recovery bundle would survive together with the backups.
+   * The config files. The recovery kit includes them only if a disaster could destroy every stored copy of the
+   * configuration but leave the backups intact.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(
@@ -40,7 +41,8 @@ export function kitYaml(content: KitContent): string {
 
 /**
  * Lists what someone who finds the recovery kit could do with it.
- * @param hasEncryptedBundle true if the kit's destination is encrypted, so that its recovery bundle contains secrets
+ * @param hasEncryptedBundle true if the recovery kit opens an encrypted destination, where the stored configuration
+ * includes secrets
  */
 export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): string[] {
   const {config, destination = 'its destination', repository, signing_key: key, ssh, storages = []} = content
@@ -62,7 +64,7 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
 
 /**
  * Reads a recovery kit, which may have been retyped from paper. Fails with `not-found` or `config-invalid`. Errors
- * never quote a value from the kit.
+ * never quote its values, because they may be secret.
  */
 export function readKit(file: string): Result<KitContent, Failure> {
   return Result.fromThrowable(

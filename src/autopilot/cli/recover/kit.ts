@@ -45,9 +45,11 @@ export interface Kit {
   readonly files: readonly {readonly name: string; readonly text: string}[]
   /** The commands to run after a disaster, in order, each with its purpose. */
   readonly steps: readonly {readonly why: string; readonly command: string}[]
-  /** Fingerprints of the encryption keys that the kit gives access to, by storage. */
+  /** Fingerprints of the encryption keys that the recovery kit gives access to, by storage. */
   readonly keys: Readonly<Record<string, string>>
-  /** What someone who finds the kit could do. Each item completes "Anyone who has this kit can …". */
+  /**
+   * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
+   */
   readonly risks: readonly string[]
   /** Information needed to rebuild hosts, such as the disk assignments of a NAS. */
   readonly hostNotes?: readonly string[]
@@ -57,14 +59,17 @@ export interface Kit {
 
 interface Draft extends Pick<Kit, 'hostNotes' | 'keys' | 'missing'> {
   readonly content: KitContent
-  /** The kit's content, split into sections that are read independently. A section that could not be read is absent. */
+  /**
+   * The recovery kit's content, split into sections that are collected independently. A section that could not be
+   * collected is absent.
+   */
   readonly sections: Readonly<Record<string, unknown>>
 }
 
 /**
- * Creates a recovery kit. Call `remember` after printing it. Fails with `not-found` for an unknown destination, or if a
- * password cannot be read.
- * @param name the destination; defaults to the one that is most likely to survive
+ * Creates a recovery kit. After printing it, call `remember` so that it can later be reported as outdated. Fails with
+ * `not-found` for an unknown destination, or if a password cannot be read.
+ * @param name the destination; defaults to the one that is most likely to survive a disaster
  */
 export function recoveryKit(
   autopilot: Autopilot,
@@ -110,8 +115,8 @@ export function recoveryKit(
 }
 
 /**
- * Chooses the recovery kit's destination. Prefers one at another site, then one with all services, then an immutable
- * one, then an encrypted one. Returns undefined if no destination holds a recovery bundle.
+ * Chooses the backup destination that the recovery kit gives access to. In order of importance, it should be off-site,
+ * hold all services, be immutable and be encrypted. Returns undefined if no destination holds a recovery bundle.
  */
 function kitDestination(
   autopilot: Autopilot,
@@ -130,7 +135,8 @@ function kitDestination(
   const score = (destination: DestinationSettings): number => {
     const {backup, isImmutable, isPrimary, services} = destination
     const {repository} = backup
-    // Rank destinations by their settings only, so that the kit does not depend on which disk is mounted today.
+    // Rank destinations by their settings only, so that the recovery kit does not depend on which disk is mounted
+    // today.
     const isRemote = repository !== undefined && !repository.startsWith('/')
     const location = locations.ofCopy(
       destination,
@@ -150,8 +156,9 @@ function kitDestination(
 }
 
 /**
- * Returns a repository's generated password. It is ignored when checking for an outdated kit, because it is stored next
- * to the repository and differs for each rotating disk.
+ * Returns the automatically generated password of a restic repository. A change in this password does not make a
+ * printed recovery kit outdated, because the password is also stored next to the repository, and differs for each
+ * rotated disk.
  */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -175,8 +182,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // A Proxmox Backup Server may survive the loss of the local folder with the recovery bundle. The kit must then
-    // contain the config itself.
+    // If the configuration is only stored in a local folder, it could be lost while the backups on a Proxmox Backup
+    // Server survive. In that case, put the config files into the recovery kit itself.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -218,8 +225,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the kit's section about Proxmox storages. It is empty if the kit's destination has all guests, and its
- * encrypted bundle has the storage keys.
+ * Returns the recovery kit's section about Proxmox storages. The section is empty if it is not needed: the chosen
+ * destination holds backups of all guests, and also stores the storage keys in encrypted form.
  */
 async function storageDraft(
   autopilot: Autopilot,
@@ -249,9 +256,7 @@ async function storageDraft(
   return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
 }
 
-/**
- * Returns a reminder for each printed recovery kit that is outdated, and for each secret that no printed kit covers.
- */
+/** Returns a reminder for each printed recovery kit that is outdated, and for each secret that is in none of them. */
 export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<string[]> {
   const {settings} = autopilot
   const printed = printedKits(autopilot)

@@ -22,15 +22,15 @@ import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
- * Temporary file that lists the bundle's guests, because `guests: all` finds none in an empty cluster. It is not
- * installed with the config.
+ * Temporary file that lists the guests to recover. It is needed because the new cluster is still empty, so `guests:
+ * all` would find none. The file is not installed with the config.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const CHECK_KIT = 'Check the kit for typing errors. If the backups have moved, change their address in the kit'
 
 /**
- * Where a recovery starts: a kit file, or a destination (its name in the config file, a folder, or a restic
- * repository).
+ * Where a recovery starts: either a recovery kit file or a backup destination. The destination can be a name from the
+ * config file, a folder, or a restic repository.
  */
 export type RecoverySource = {readonly kit: string} | {readonly from: string}
 
@@ -44,9 +44,9 @@ export interface Installed {
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * Path of the working copy of the recovered config file. The copy uses the current context and the signing key next
-   * to it, and lists the bundle's guests as services even with `guests: all`. The same source always yields the same
-   * path.
+   * Path of the temporary config file that the recovery works with. It is the recovered config, adapted to use the
+   * current cluster and the recovered signing key, and it lists each guest explicitly. Recovering from the same source
+   * always gives the same path.
    */
   readonly configFile: string
   /**
@@ -54,16 +54,17 @@ export interface OpenedRecovery {
    */
   readonly destination?: string | undefined
   /**
-   * Installs the config, its secrets and the signing key at their default paths. Safe to repeat. `edit` transforms the
-   * config files. After a break-in the key is omitted, so the next backup creates a new key and forged signatures
-   * become invalid.
+   * Installs the recovered config, its secrets and the signing key at their default paths. Safe to repeat. `edit`
+   * transforms the config files. After a break-in, the signing key is not installed. The next backup then creates a new
+   * key, which invalidates any forged signatures.
    */
   install(edit?: (text: string) => string): Result<Installed, Failure>
 }
 
 /**
- * Reads the newest intact recovery bundle, and writes a working config into a private folder. Fails with `not-found` if there is
- * no bundle, with `refused` if it cannot be verified, and with `config-invalid` for a mistyped kit.
+ * Reads the newest intact recovery bundle, and writes a temporary config for the recovery into a private folder. Fails
+ * with `not-found` if there is no bundle, with `refused` if it cannot be verified, and with `config-invalid` if the
+ * recovery kit was mistyped.
  */
 export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<OpenedRecovery> {
   const {environment} = host
@@ -78,8 +79,8 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<
 }
 
 /**
- * Opens a destination named in this machine's config file. That file is newer than the bundle's, so it is used and
- * nothing is installed.
+ * Starts a recovery from a destination that is named in this machine's config file. That config file is newer than the
+ * backed-up one, so it stays in use and is not replaced.
  */
 function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string): Async<OpenedRecovery> {
   const {environment} = host
@@ -120,11 +121,11 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const removeSsh = yield* installSsh(kit, environment)
     const named = usesDestination(kit, host) ? destinationConfig(kit) : undefined
     const read = named && (await readFrom(host, `${folder}-bundle`, named, knownKey))
-    // Remove the kit's SSH settings after a failure. Otherwise a mistyped key or host name would take precedence over
-    // the corrected one.
+    // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
+    // mistyped key or host name would take precedence over the corrected one on the next try.
     if (read?.isErr()) yield* removeSsh()
-    // Fall back to the config in the kit if the folder with the recovery bundle is lost and only a backup server is
-    // left.
+    // Fall back to the config files in the recovery kit, in case the folder with the backed-up configuration is lost
+    // and only a backup server is left.
     const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
     const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
     const access = isLost ? undefined : named
@@ -134,7 +135,8 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const context = (await currentContext(environment, host.context))?.name
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
-    // The opened destination's login is not missing, because the recovery kit supplied it.
+    // Do not report this destination's login as missing from the recovered config, because the recovery kit supplied
+    // it.
     const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
@@ -157,8 +159,9 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
 }
 
 /**
- * True if the recovery should read the bundle at the kit's destination. After a break-in, a config in the kit is safer
- * than a bundle in a folder, which the intruder may have replaced.
+ * True if the recovery should read its configuration from the backup destination, instead of from the recovery kit.
+ * After a break-in, the recovery kit's own copy is preferred, because the intruder may have replaced the one at the
+ * destination.
  */
 function usesDestination({config, destination = '', folder, repository}: KitContent, {cutoff}: RecoveryHost): boolean {
   if ((repository ?? folder) === undefined) return false
@@ -201,8 +204,8 @@ function readFrom(
 }
 
 /**
- * Builds a recovery bundle from the config in a kit. A kit contains the config if no bundle would survive together with
- * the backups.
+ * Builds a recovery bundle from the config files that a recovery kit contains. It contains them if the stored
+ * configuration could be lost while the backups survive.
  */
 function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
   const index: BundleIndex = {
@@ -298,8 +301,8 @@ function isSettings(file: ConfigFile): boolean {
 }
 
 /**
- * Returns the recovery's working folder. Each `--before` time gets its own, because an earlier attempt may have left
- * plugins and services from a forged bundle.
+ * Returns the recovery's working folder. Each `--before` time gets its own folder, because an earlier attempt may have
+ * unpacked plugins and services that an intruder forged.
  */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`

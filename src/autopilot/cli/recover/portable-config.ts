@@ -36,10 +36,9 @@ export interface PortableConfig {
 }
 
 /**
- * Returns the config file with its services and plugins, for use on another machine. With secrets, each referenced
- * secret becomes a separate file. Without secrets, inline secrets and comments are removed. The cluster login is never
- * included.
- * @param main the path to read the config file from, which differs from `settings.file` for an approved project
+ * Returns the config file with its services and plugins, for use on another machine. If secrets are included, each one
+ * becomes a separate file. If not, inline secrets and comments are removed. The cluster login is never included.
+ * @param main the path to read the config file from, which may be the saved copy that the user approved
  * @throws file system errors if the config file cannot be read
  */
 export async function portableConfig(
@@ -61,7 +60,7 @@ export async function portableConfig(
     if (name.startsWith('plugins.d')) addPlugin(config, source, name, withSecrets)
     if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
     const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
-    // Without secrets, also strip YAML comments and anchors, because they can contain secrets too.
+    // When secrets must be left out, also strip YAML comments and anchors, because they can contain secrets too.
     const documents: Document[] = withSecrets
       ? [...parsed]
       : parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
@@ -98,9 +97,12 @@ interface Field {
   readonly value: unknown
   /** The setting's dotted path, e.g. `notifications.0.token`. */
   readonly title: string
-  /** For an `environment_file` setting, the `repository` that it belongs to. Empty for other settings. */
+  /**
+   * If this setting is an `environment_file`, the address of the restic repository that it belongs to. Empty for other
+   * settings.
+   */
   readonly repository: string
-  /** True inside the `options` of a plugin or the `headers` of a request, whose keys the user chooses. */
+  /** True if the setting's key is chosen by the user, as it is in a plugin's `options` and a request's `headers`. */
   readonly isFreeForm: boolean
   /** True for a secret that can also be given as a file. */
   readonly isInlineSecret: boolean

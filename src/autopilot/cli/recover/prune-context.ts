@@ -11,8 +11,8 @@ import {Programs} from '../../programs/program.js'
 import {resticPassword} from './restic-password.js'
 
 /**
- * Opens a restic repository on its own server, without a config file. Fails like `repositoryFolder`, and with
- * `config-invalid` if the password is missing.
+ * Opens a restic repository directly on the server that stores it, without a config file. Fails with `config-invalid`
+ * if the password is missing, and passes on the errors of `repositoryFolder`.
  */
 export function pruneContext(
   {runtime, signal}: BaseCommand,

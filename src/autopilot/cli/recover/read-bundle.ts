@@ -38,8 +38,8 @@ export interface RecoveryHost {
   /** Opens an autopilot with the given settings, for reading only. */
   open(settings: AutopilotSettings): Promise<Autopilot>
   /**
-   * Asks whether to use a recovery bundle that cannot be verified. `--yes` must not answer this prompt. If absent, such
-   * a bundle is refused.
+   * Asks the user whether to use a recovery bundle that cannot be verified. `--yes` must not answer this prompt.
+   * Without this callback, such a bundle is refused.
    */
   readonly trust?: ((question: string) => Promise<boolean>) | undefined
 }
@@ -98,8 +98,8 @@ function needsPassword(folder: string): boolean {
 }
 
 /**
- * Reads a destination's newest intact recovery bundle, preferring signed ones. A bundle's config can contain commands,
- * so an unsigned bundle is used only if the destination is encrypted or the user agrees.
+ * Reads a destination's newest intact recovery bundle, preferring signed ones. An unsigned bundle could make the
+ * autopilot run an attacker's commands, so it is used only if the destination is encrypted or the user agrees.
  */
 export function readBundle(
   host: RecoveryHost,
@@ -134,7 +134,10 @@ export function readBundle(
   })
 }
 
-/** Returns an autopilot that sees only the backups from before a break-in, at the chosen and the immutable destinations. */
+/**
+ * Returns an autopilot that ignores backups made after a break-in. It also uses only destinations that are immutable or
+ * that the user has chosen to trust.
+ */
 export function withCutoff(
   autopilot: Autopilot,
   cutoff: Cutoff | undefined,

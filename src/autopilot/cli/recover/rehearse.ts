@@ -8,8 +8,9 @@ import {openRecovery} from './open.js'
 import type {RecoveryHost} from './read-bundle.js'
 
 /**
- * Plans a recovery from the first copy destination that has a bundle. The primary destination is used only if there are
- * no copies. Fails with `not-found` if no destination holds a recovery bundle, or like `openRecovery`.
+ * Rehearses a disaster recovery by planning it from the first copy destination that has a recovery bundle. The primary
+ * destination is used only if there are no copies. Fails with `not-found` if no destination holds a bundle, and passes
+ * on the errors of `openRecovery`.
  */
 export async function rehearseRecovery(
   host: RecoveryHost,

@@ -56,7 +56,8 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
 
 /**
  * Adapts the recovered config to this machine.
- * @param surviving the destination that was opened, and its index among all destinations (0 is the primary)
+ * @param surviving the destination that the recovery reads from, and its index among all destinations (0 is the
+ * primary)
  */
 export function adaptConfig(
   saved: readonly ConfigFile[],

@@ -8,9 +8,12 @@ export interface TypedCommand {
   readonly id: string
   readonly definitions: Interfaces.FlagInput
   readonly flags: Readonly<Record<string, unknown>>
-  /** The parser's tokens, including the answers to prompts for missing arguments. */
+  /** The command line as the parser split it into tokens. Includes arguments that the user supplied at a prompt. */
   readonly tokens: readonly {readonly type: string; readonly input: string; readonly flag?: string}[]
-  /** The fields of `--json a,b`, which the parser does not see. */
+  /**
+   * The field names given after `--json`, as in `--json a,b`. They are kept separately, because the argument parser
+   * does not see them.
+   */
   readonly jsonFields: readonly string[] | undefined
 }
 
@@ -21,8 +24,8 @@ export interface TypedCommand {
 const SELECTORS = new Set(['context', 'file', 'local', 'no-project'])
 
 /**
- * Commands that are never forwarded to the container: they change the config file or the deployment, or must work when
- * the container is lost.
+ * Commands that always run on this machine, and are never forwarded to the autopilot's container. They change the
+ * config file or the deployment, or must work when the container is lost.
  */
 const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:alert': () => true,
@@ -35,8 +38,8 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:init': () => true,
   'autopilot:recover': () => true,
   'autopilot:schema': () => true,
-  // Node upgrades run locally: the deployed token cannot migrate guests or reboot nodes, and the container cannot
-  // upgrade its own node.
+  // Node upgrades always run on this machine. The API token of the autopilot's container cannot migrate guests or
+  // reboot nodes, and the container could not reboot the node that it runs on.
   'autopilot:upgrade-nodes': () => true,
   'autopilot:validate': (flags) => flags['online'] !== true,
 })
@@ -46,7 +49,10 @@ export function canonicalId(id: string, commands: Interfaces.Config['commands'])
   return commands.find((command) => command.aliases.includes(id) && !command.aliases.includes(command.id))?.id ?? id
 }
 
-/** True if a command runs on this machine, even if its config file is deployed. All other commands are forwarded. */
+/**
+ * True if a command runs on this machine even when the autopilot is deployed to a container. All other commands are
+ * forwarded to the container.
+ */
 export function isLocal({flags, id}: TypedCommand): boolean {
   return flags['local'] === true || ALWAYS_LOCAL[id]?.(flags) === true
 }

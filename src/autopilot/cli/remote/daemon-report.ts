@@ -22,8 +22,9 @@ export async function reportDaemon(
 }
 
 /**
- * Returns a warning if the cluster has a deployed autopilot that this machine has no record of, because an older version or
- * another machine deployed it. The container may run another config file, so commands are not forwarded to it.
+ * Returns a warning if the cluster has an autopilot container that this machine has no record of. An older version or
+ * another machine may have deployed it. Commands are not forwarded to that container, because it may run another config
+ * file.
  */
 async function unrecordedDeployment(autopilot: Autopilot): Promise<string | undefined> {
   if (!autopilot.settings.monitoring.cluster) return undefined

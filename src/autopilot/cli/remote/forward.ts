@@ -21,8 +21,8 @@ import type {DeploymentRecord} from './records.js'
 const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])
 
 /**
- * Wrapper script that forwards signals, which SSH does not deliver without a terminal. It reads a signal name from
- * stdin. End of input means that ssh was killed, usually by Ctrl-C.
+ * Wrapper script that passes signals to a remote command, because SSH does not do that without a terminal. It reads the
+ * signal name from stdin. End of input means that ssh was killed, usually by Ctrl-C.
  */
 const WITH_SIGNALS = `exec 3<&0
 { read -r name <&3; kill -s "\${name:-INT}" $$; } >/dev/null 2>&1 &
@@ -38,7 +38,9 @@ export interface Forwarding {
   readonly command: BaseCommand
   readonly typed: TypedCommand
   readonly record: DeploymentRecord
-  /** ` --file FILE` for suggested commands, or an empty string. */
+  /**
+   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
+   */
   readonly fileWords: string
   connect(): Promise<Result<{readonly pve: Pve; readonly ssh: SshSettings | undefined}, Failure>>
 }
@@ -91,7 +93,8 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
   const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
-  // Do not suggest --local for a recovery kit, because only the container has the current state for the kit.
+  // Do not suggest creating the recovery kit on this machine with `--local`, because only the autopilot's container has
+  // up-to-date data for it.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit

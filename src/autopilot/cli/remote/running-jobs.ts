@@ -13,8 +13,8 @@ const POLL_MS = 5000
 const UNREADABLE = 'unreadable'
 
 /**
- * Shell script that renews the pause on new jobs, and prints the runs whose lock is held by a live process (see
- * `isAlive`). It queries SQLite directly, because the container may have an older version of homelab.
+ * Shell script that keeps the deployed autopilot from starting new jobs, and prints the jobs that are still running. It
+ * queries SQLite directly, because the container may have an older version of homelab.
  */
 const PAUSE_AND_LIST = `cd ${FOLDER} 2>/dev/null && [ -f autopilot.db ] || exit 0
 touch ${PAUSE_FILE}
@@ -59,7 +59,10 @@ export function waitForJobs(
   })
 }
 
-/** Lets a deployed autopilot start jobs again. A failure is ignored, because the pause also expires by itself. */
+/**
+ * Lets a deployed autopilot start jobs again. A failure is ignored, because the block on new jobs also expires by
+ * itself.
+ */
 export async function resumeJobs(inside: DeployedContainer): Promise<void> {
   await inside.run('resume the jobs', `rm -f ${FOLDER}/${PAUSE_FILE}`)
 }

@@ -14,9 +14,9 @@ import {FOLDER} from '../deploy/files.js'
 const KEY = /^[\w-]{43}$/
 
 /**
- * Copies a container's signing key to this machine. If the container has none, makes sure that this machine has one to
- * deploy. If the keys differ, the container's key wins because it signed the backups, and the local key is saved to a
- * file. Fails with `config-invalid` if a key file is damaged.
+ * Makes sure that this machine and the autopilot's container use the same backup signing key. If the container has a
+ * key, it is copied here, because it signed the existing backups. A different local key is first saved to a file. If
+ * neither has a key, one is created here. Fails with `config-invalid` if a key file is damaged.
  */
 export function shareSigningKey(
   inside: DeployedContainer,

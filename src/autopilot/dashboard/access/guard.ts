@@ -30,13 +30,15 @@ const HEADERS = {
   'Content-Security-Policy': contentPolicy("'self'"),
   'Cross-Origin-Opener-Policy': 'same-origin',
   'Cross-Origin-Resource-Policy': 'same-origin',
-  // Not `no-referrer`, because browsers would then send forms without the `Origin` header.
+  // Do not use the referrer policy `no-referrer`, because browsers would then submit forms without the `Origin` header.
   'Referrer-Policy': 'same-origin',
   'X-Content-Type-Options': 'nosniff',
   'X-Frame-Options': 'DENY',
 }
 
-/** Returns the sender of a request; undefined if the guard has not accepted it. */
+/**
+ * Returns the authenticated client that sent a request. Returns undefined if the request has not passed authentication.
+ */
 export const visitorOf = (c: Context): Visitor | undefined => c.get('visitor') as Visitor | undefined
 
 /** Sets the security headers, and refuses requests for unknown host names and from other websites. */
@@ -61,7 +63,10 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
   }
 }
 
-/** Logs browsers in and out, and accepts other requests only with a token or session that has the scope of their route. */
+/**
+ * Handles browser logins and logouts. Any other request is accepted only if its token or session has the permission
+ * scope that the route requires.
+ */
 export function guard({credentials, isReadOnly = false}: Access, now: () => number): MiddlewareHandler {
   const sessions = new Sessions(credentials, now)
   const tokenWith = (secret: string): Token | undefined =>

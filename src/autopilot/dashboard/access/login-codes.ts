@@ -3,21 +3,25 @@ import {createHmac, randomBytes} from 'node:crypto'
 import {hashOf, isSame, type Credentials, type Token} from './scopes.js'
 
 export const LOGIN_LINK_MINUTES = 10
-/** Matches a code and captures its expiry (seconds since the epoch) and its random ID. */
+/** Matches a dashboard login code, and captures its expiry (seconds since 1970) and its random ID. */
 const CODE = /^(\d{1,12})-([\w-]{12})[\w-]{43}$/
 
 export interface LoginLink {
-  /** Logs in one browser, once. A GET request does not use the link up: it returns a page that posts the code to `/login`. */
+  /**
+   * A single-use link that logs a browser in. Merely fetching it does not use it up, because the login happens only
+   * when the returned page posts the code to `/login`.
+   */
   readonly loginUrl: string
   /** When the login link expires, in ISO 8601. */
   readonly expiresAt: string
 }
 
 /**
- * Creates a single-use login link. Its code is signed instead of stored, so creating it needs no contact with the daemon.
+ * Creates a single-use login link. Its code is signed instead of stored, so creating it needs no contact with the
+ * daemon.
  * @param baseUrl address of the dashboard
- * @param dashboardToken signs the code, and is the token that the browser session gets
- * @param now ms since the epoch
+ * @param dashboardToken the token that signs the code; the browser session gets its permissions
+ * @param now ms since 1970
  */
 export function createLoginLink(baseUrl: string, dashboardToken: string, now: number): LoginLink {
   const expiry = Math.floor(now / 1000) + LOGIN_LINK_MINUTES * 60
@@ -32,7 +36,8 @@ export function redeemLoginCode(code: string, credentials: Credentials, now: num
   const expiry = Number(seconds)
   const dashboardToken = credentials.signingKey()
   if (expiry * 1000 <= now || !isSame(code, signedCode(dashboardToken, expiry, id))) return undefined
-  // Used codes are listed with the logged-out sessions, because that list survives a restart and a full disk.
+  // Store used login codes in the list of logged-out sessions, because that list survives a restart and keeps working
+  // on a full disk.
   if (credentials.endedSessions().includes(id)) return undefined
   credentials.endSession(id, expiry * 1000)
   return credentials.tokens().find(({hash}) => hash === hashOf(dashboardToken))

@@ -13,8 +13,9 @@ export interface LoginAttempt {
   /** Path and query of the page to open after the login. */
   readonly next: string
   /**
-   * True if the browser must first post the secret from a page of the dashboard. Link previews then cannot use up a login link. And
-   * after a click on another website, browsers would withhold the new `SameSite=Strict` cookie from a direct redirect.
+   * True if the login needs an intermediate page that posts the secret. This keeps link previews from using up a
+   * single-use link. It is also needed after a click on another website, because browsers would not send the new
+   * `SameSite=Strict` cookie on a direct redirect.
    */
   readonly needsPost: boolean
 }
@@ -38,7 +39,7 @@ export async function loginAttemptOf(c: Context): Promise<LoginAttempt | undefin
   return {secret, isLoginLink, next: requestedPage(c), needsPost: isLoginLink || mayBeCrossSite(c)}
 }
 
-/** Returns the page to open after a login that interrupted this request. */
+/** Returns the page to open after logging in, for a request that was sent to the login page instead of being served. */
 export function requestedPage(c: Context): string {
   return c.req.method === 'GET' ? localPage(c.req.url) : '/'
 }
@@ -50,7 +51,7 @@ export function showLogin(c: Context, form: LoginForm): Response | Promise<Respo
   return c.html(<LoginPage {...form} />, form.secret === undefined ? 401 : 200)
 }
 
-/** Reduces an untrusted URL to a path and query on this server, without a session path or secrets. */
+/** Reduces an untrusted URL to a path and query on this server. The session prefix and any secrets are removed. */
 function localPage(address: string): string {
   const base = 'http://localhost'
   const url = new URL(URL.canParse(address, base) ? address : '/', base)
@@ -60,7 +61,10 @@ function localPage(address: string): string {
   return path === '/login' || !path.startsWith('/') ? '/' : path + url.search
 }
 
-/** Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost. Without the header, any page load may come from another site. */
+/**
+ * True if a request may have been triggered by another website. Browsers report that in `Sec-Fetch-Site`, but only over
+ * HTTPS and to localhost. Without the header, every page load counts as possibly cross-site.
+ */
 function mayBeCrossSite(c: Context): boolean {
   const site = c.req.header('Sec-Fetch-Site')
   return site === undefined ? (c.req.header('Accept') ?? '').includes('text/html') : site === 'cross-site'

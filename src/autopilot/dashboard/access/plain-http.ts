@@ -6,16 +6,16 @@ const REQUEST_LINE = /^(GET|HEAD|POST) (\/[!-~]*) HTTP\/1\.[01]\r\n/
 const PUSH_PATH = /^\/push\/[\w-]+(?:\/fail)?(?=\?|$)/
 const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
 /**
- * Matches requests that get an error instead of a redirect to HTTPS. A redirect would hide from an API client that it
- * sent its token unencrypted, and would send a proxy into a loop.
+ * Matches plain HTTP requests that get an error instead of a redirect to HTTPS. With a redirect, an API client would
+ * never notice that it sent its token unencrypted, and a proxy would loop.
  */
 const NO_REDIRECT = /\r\n(?:Authorization|Forwarded|X-Forwarded-\w+):/i
 const USE_TLS = 'this port uses TLS: use https://, or start homelab autopilot with --no-tls behind a reverse proxy\n'
 
 /**
- * Answers one unencrypted request on the TLS port: push reports are accepted, because cron jobs cannot be expected to trust a
- * self-signed certificate, and browsers are redirected. The request is parsed here because Bun's HTTP server cannot take over a
- * connection.
+ * Answers one plain HTTP request that arrived on the HTTPS port. Browsers are redirected. Check-ins from users' scripts
+ * are accepted, because cron jobs cannot be expected to trust a self-signed certificate. The request is parsed by hand,
+ * because Bun's HTTP server cannot take over a connection.
  * @param first the bytes that were already read
  */
 export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, 'request'>): void {

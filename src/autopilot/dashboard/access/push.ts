@@ -3,20 +3,25 @@ import {pushServices} from '../../checks/push.js'
 import {PushReports} from '../../checks/reports.js'
 import {isSame, type Credentials} from './scopes.js'
 
-/** The URLs that scripts call to report to a push check. The secret in each URL grants no other access. */
+/**
+ * The URLs at which users' scripts check in for `push` health checks. The secret in each URL grants no other access.
+ */
 export class PushAddresses {
   constructor(
     private readonly autopilot: Autopilot,
     private readonly credentials: Credentials,
   ) {}
 
-  /** Returns the URL path of a service's push check; undefined if the service has no check of `type: push`. */
+  /**
+   * Returns the URL path at which a script checks in for a service. Returns undefined if the service has no `push`
+   * health check.
+   */
   pathOf(service: string): string | undefined {
     const hasCheck = pushServices(this.autopilot.settings).includes(service)
     return hasCheck ? `/push/${this.credentials.pushSecret(service)}` : undefined
   }
 
-  /** Records a report for a push check. Returns false if the secret is wrong. */
+  /** Records a script's check-in for a `push` health check. Returns false if the secret in the URL is wrong. */
   report(secret: string, isGood: boolean): boolean {
     const service = pushServices(this.autopilot.settings).find((name) =>
       isSame(secret, this.credentials.pushSecret(name)),

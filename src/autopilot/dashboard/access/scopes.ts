@@ -13,12 +13,15 @@ export interface Token {
   readonly hash: string
 }
 
-/** The secrets of a daemon. Every call returns the current state, so that a revocation needs no restart. */
+/**
+ * Gives access to the daemon's tokens and other secrets. Every call returns their current values, so that revoking one
+ * needs no restart.
+ */
 export interface Credentials {
   tokens(): readonly Token[]
-  /** Returns the key that signs browser sessions, login links and action plans. */
+  /** Returns the key that signs browser sessions, login links and the previews of dashboard actions. */
   signingKey(): string
-  /** The secret in the push URL of a service. */
+  /** The secret in the URL at which a script checks in for a service. */
   pushSecret(service: string): string
   /** IDs of the sessions that have logged out. */
   endedSessions(): readonly string[]
@@ -53,7 +56,8 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /services/:name': 'view',
   'GET /storage': 'view',
 
-  // Even viewing an action's plan needs `act`, because planning inspects the folders and guests named in the request.
+  // Even previewing a dashboard action requires the `act` scope, because the preview inspects the folders and guests
+  // named in the request.
   'GET /services/:name/do/:action': 'act',
   'GET /services/:name/download': 'act',
   'GET /services/:name/files': 'act',

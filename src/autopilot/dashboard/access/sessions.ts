@@ -6,15 +6,19 @@ import {isSame, type Credentials, type Token} from './scopes.js'
 
 const COOKIE = 'homelab'
 const LIFETIME_SECONDS = 30 * 86_400
-/** Matches the session path at the start of a URL path. The scripts for the browser use the same pattern. */
+/** Matches the session prefix `/s/ID` at the start of a URL path. The browser-side scripts use the same pattern. */
 const SESSION_PATH = /^\/s\/[\w-]{22}(?=\/|$)/
-/** Matches the start of a link to this server. JSX escapes quotes in text, so this matches only real attributes. */
+/**
+ * Matches the start of an HTML attribute that links to this server. It cannot match page text, because JSX escapes the
+ * quotes there.
+ */
 const LINK = / (?:action|data-chart|href|src)="(?=\/)/g
 
 /**
- * Browser sessions. Browsers send a cookie to every port of a host (RFC 6265, section 8.5), but only for URLs below its path.
- * Each session therefore has a random path, `/s/ID`, which another application on the host cannot guess. The cookie is valid only
- * below that path and does not reveal it. It is signed instead of stored, so that logging in works while the disk is full.
+ * Manages browser sessions. Browsers send a cookie to every port of a host (RFC 6265, section 8.5), so another
+ * application on the host could steal it. To prevent that, each session's cookie is limited to a random URL path,
+ * `/s/ID`, which cannot be derived from the cookie. Cookies are signed instead of stored, so that logging in works
+ * while the disk is full.
  */
 export class Sessions {
   constructor(
@@ -22,7 +26,7 @@ export class Sessions {
     private readonly now: () => number,
   ) {}
 
-  /** Sets the cookie of a new session, and returns its path. A session is never extended. */
+  /** Sets the cookie of a new session, and returns the session's URL prefix. A session's lifetime is never extended. */
   start(c: Context, token: Token): string {
     const path = `/s/${randomBytes(16).toString('base64url')}`
     const cookie = this.#signed(path, Math.floor(this.now() / 1000) + LIFETIME_SECONDS, token)
@@ -39,7 +43,7 @@ export class Sessions {
     return this.credentials.tokens().find((token) => isSame(cookie, this.#signed(path, expiry, token)))
   }
 
-  /** Ends the session of a request, also for every copy of its cookie. */
+  /** Ends the browser session of a request. Any copies of its cookie become invalid too. */
   end(c: Context): void {
     if (this.tokenOf(c) === undefined) return
     const path = sessionPathOf(c)
@@ -58,7 +62,10 @@ export function withoutSession(path: string): string {
   return path.replace(SESSION_PATH, '') || '/'
 }
 
-/** Prefixes a response's links and redirect with the session path, so that pages and routes need not know about it. */
+/**
+ * Adds the session's URL prefix to all links and redirects in a response, so that pages and routes need not know about
+ * it.
+ */
 export async function keepInSession(c: Context): Promise<void> {
   const path = sessionPathOf(c)
   const location = c.res.headers.get('Location')

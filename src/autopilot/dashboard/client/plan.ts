@@ -6,8 +6,8 @@ const PAUSE_MS = 150
 type Choice = HTMLInputElement | HTMLSelectElement
 
 /**
- * Reloads the plan of an action whenever the user changes a form field. The confirm button is disabled until the new
- * plan is shown.
+ * Reloads the preview of an action whenever the user changes a form field. The confirm button is disabled until the new
+ * preview is shown.
  */
 export function followChoices(form: HTMLFormElement): void {
   const choices = [...form.querySelectorAll<Choice>('[data-choice]')]
@@ -32,7 +32,8 @@ export function followChoices(form: HTMLFormElement): void {
       return
     }
 
-    // Patching the plan enables the confirm button again, and preserves the service name that the user has typed.
+    // Update the preview in place. This enables the confirm button again, and preserves the service name that the user
+    // has typed to confirm.
     patch(plan, fresh)
     history.replaceState(null, '', url)
   }

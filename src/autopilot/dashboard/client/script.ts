@@ -9,8 +9,8 @@ const MINUTE_MS = 60_000
 /** Refresh interval for a page that shows work in progress. */
 const PROGRESS_MS = 2000
 /**
- * The URL prefix of this session, to which the session cookie is limited. Empty if a proxy adds a token to each
- * request.
+ * The URL prefix of this browser session. The session cookie is valid only below it. Empty if there is no session
+ * because a proxy adds a token to each request.
  */
 const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 
@@ -42,7 +42,7 @@ function keepFresh(): void {
   for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, refreshSoon)
   // Refresh after every reconnect, because the page may have missed events while it was disconnected.
   events.addEventListener('open', refreshSoon)
-  // The server closes the event stream when the session ends. The refresh then leads to the login page.
+  // The server closes the event stream when the session ends. Refreshing the page then shows the login form.
   events.addEventListener('error', refreshSoon)
   document.addEventListener('visibilitychange', refreshSoon)
   document.addEventListener('input', ({target}) => {
@@ -63,11 +63,12 @@ function keepFresh(): void {
   void charts.show()
 }
 
-// An action page never refreshes automatically, because the plan must not change while the user is reviewing it.
+// Never refresh an action's confirmation page automatically, because the preview must not change while the user is
+// reading it.
 const action = document.querySelector<HTMLFormElement>('form.action')
 if (action === null) keepFresh()
 else followChoices(action)
 
-// The login page uses the stored session path to resume the session. This line is last, because it throws if the
-// browser blocks storage.
+// Store the session's URL prefix, so that the login page can resume the session later. This comes last, because it
+// throws if the browser blocks local storage.
 localStorage.setItem('session', SESSION)

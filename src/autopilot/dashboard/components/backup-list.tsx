@@ -17,7 +17,10 @@ interface BackupListProps {
   readonly clock: PageClock
 }
 
-/** Lists the backups of a service by date and age. Older backups are collapsed, unless they are held. */
+/**
+ * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion
+ * because of possible data loss.
+ */
 export function BackupList(props: BackupListProps) {
   const {backup, backups} = props.service
   if (backups.length === 0)
@@ -81,7 +84,10 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
   )
 }
 
-/** Explains why retention cannot delete a backup. `holder` is a finding ID or `baseline`. */
+/**
+ * Shows why a backup is kept from deletion. `holder` is the ID of an unresolved problem, or `baseline` if the backup is
+ * kept as a reference for detecting gradual data loss.
+ */
 function Hold({holder}: {readonly holder: string}) {
   if (holder === 'baseline') return <State tone="held">held as a baseline</State>
   return (

@@ -12,7 +12,10 @@ const LABELS: Readonly<Record<DayState, string>> = {
 }
 const MONDAY = 1
 
-/** Shows a grid of services by day. Each state has its own shape, and phones show only the last 14 days. */
+/**
+ * Shows a calendar of backups, with a row per service and a column per day. Each backup state has its own shape. Phones
+ * show only the last 14 days.
+ */
 export function Calendar({days, rows}: BackupCalendar) {
   const format = new Intl.DateTimeFormat('en-GB', {timeZone: 'UTC', weekday: 'short', day: 'numeric', month: 'short'})
   const dates = days.map((day) => format.format(day))

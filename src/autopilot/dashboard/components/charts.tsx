@@ -6,8 +6,8 @@ import {percent} from './indicators.js'
 
 const HOUR_MS = 3_600_000
 /**
- * Height of a bar without failures, in percent. Bars with failures are taller, so that outages are visible without
- * color.
+ * Height of an uptime chart's bar for a period without failures, in percent. Bars with failures are taller, so that
+ * outages are visible without color.
  */
 const LOW = 55
 const WIDTH = 5

@@ -9,7 +9,7 @@ import {storageName, storageUsage, toneOfStorage, usedFraction} from './infrastr
 
 export interface DestinationsProps {
   readonly destinations: readonly DestinationSummary[]
-  /** Undefined while the forecasts are being computed. */
+  /** The storage forecasts. Undefined while they are still being computed. */
   readonly forecasts: readonly DestinationForecast[] | undefined
   readonly storages: readonly GrowingStorage[]
 }

@@ -6,7 +6,7 @@ import {healthLabel} from './service-states.js'
 export interface Filter {
   /** Text to find in the name, type, node or health of a service. */
   readonly text: string
-  /** `attention`, a service type, or empty for all services. */
+  /** The selected service filter: `attention` for services with problems, a service type, or empty for all services. */
   readonly show: string
   readonly isGrouped: boolean
 }

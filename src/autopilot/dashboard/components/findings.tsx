@@ -12,13 +12,16 @@ const MAX_EXPANDED = 3
 
 export interface OpenFinding {
   readonly finding: FindingStatus
-  /** The first service that the finding concerns. */
+  /** The first of the services that this backup problem affects. */
   readonly service: ServiceView
-  /** True if the finding concerns several services. */
+  /** True if this backup problem affects several services. */
   readonly isShared: boolean
 }
 
-/** Returns the open findings of these services, problems first. A finding that concerns several services appears once. */
+/**
+ * Returns the unresolved backup issues of these services, the most severe first. An issue that affects several services
+ * appears once.
+ */
 export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
   const byId = new Map<string, OpenFinding>()
   for (const service of services) {
@@ -35,14 +38,17 @@ export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
 
 interface FindingsProps {
   readonly findings: readonly OpenFinding[]
-  /** On the overview, each finding names its service, and a long list is collapsed. */
+  /** True on the overview page, where each backup problem names its service and a long list is collapsed. */
   readonly isOverview?: boolean
-  /** True if the files in a held backup can be browsed. */
+  /** True if the user can browse the files in the backup that was kept because of this problem. */
   readonly hasFiles?: boolean
   readonly clock: PageClock
 }
 
-/** Lists findings with their next step, their held backup and their buttons. */
+/**
+ * Lists unresolved backup problems. Each shows what to do next, the backup that is kept from deletion for it, and its
+ * buttons.
+ */
 export function Findings(props: FindingsProps) {
   const {findings, isOverview} = props
   if (findings.length === 0) return <></>
@@ -69,7 +75,7 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
   const tone = severity === 'problem' ? 'bad' : 'warn'
-  // The second step is the `ack` command, which the Acknowledge button replaces.
+  // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
   const steps = canAct() ? nextSteps.slice(0, 1) : nextSteps
   const subject = isShared ? destination : service.name
   return (
@@ -113,7 +119,9 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
   )
 }
 
-/** Shows the excluded components and the warnings of the newest backup, even after their finding is acknowledged. */
+/**
+ * Shows what the newest backup left out, and its warnings. They stay visible even after the user has acknowledged them.
+ */
 export function BackupGaps({service: {leftOut = [], warnings = []}}: {readonly service: ServiceRow}) {
   const lines = [...leftOut.map((component) => leftOutText(component)), ...warnings.map((text) => `Warning: ${text}`)]
   if (lines.length === 0) return <></>

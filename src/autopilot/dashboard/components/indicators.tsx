@@ -4,7 +4,10 @@ import type {HealthState} from '../../settings/health.js'
 import type {ScheduledJob} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 
-/** The color and icon of a state. Every tone has a different shape, so that no state depends on color alone. */
+/**
+ * The visual style (color and icon) of a status. Every style has its own icon shape, so that no status is shown by
+ * color alone.
+ */
 export type Tone = 'bad' | 'busy' | 'good' | 'held' | 'idle' | 'stopped' | 'warn'
 
 const HEALTH_TONES: Readonly<Record<HealthState | 'warning', Tone>> = {
@@ -20,7 +23,7 @@ const HEALTH_TONES: Readonly<Record<HealthState | 'warning', Tone>> = {
 export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =>
   state === undefined ? 'idle' : HEALTH_TONES[state]
 
-/** Returns the tone and the label for the state of a run. */
+/** Returns the visual style and the label for the status of a job run. */
 export function runState({active, outcome}: Pick<RunRow, 'outcome'> & {readonly active: boolean}): [Tone, string] {
   if (outcome === 'ok') return ['good', 'done']
   if (outcome === 'failed') return ['bad', 'failed']

@@ -19,7 +19,7 @@ interface InfrastructureProps {
 export function Infrastructure({cluster, rows}: InfrastructureProps) {
   const {facts, problem} = cluster
   const {nodes = [], storages = []} = facts ?? {}
-  // Nodes and healthy storages already have a tile.
+  // Leave nodes and healthy storages out of the infrastructure list, because the page already shows them as tiles.
   const hasTile = ({name, state}: HealthRow): boolean =>
     name.startsWith('node ') || (name.startsWith('storage ') && state === 'up')
   const listed = rows.filter((row) => facts === undefined || !hasTile(row))

@@ -4,7 +4,7 @@ const MAX_NAMES = 12
 export const servicePath = (service: string, ...segments: readonly string[]): string =>
   ['/services', ...[service, ...segments].map((segment) => encodeURIComponent(segment))].join('/')
 
-/** Returns the URL of the page that shows the plan of an action. `choices` preselects the fields of its form. */
+/** Returns the URL of the page that previews an action. `choices` preselects the fields of its form. */
 export function actionUrl(service: string, action: string, choices?: Readonly<Record<string, string>>): string {
   const path = servicePath(service, 'do', action)
   return choices === undefined ? path : `${path}?${new URLSearchParams(choices).toString()}`

@@ -10,7 +10,7 @@ interface StateProps {
   readonly clock: PageClock
 }
 
-/** The tone and label for each verdict of a backup or a copy. A backup that is `ok` shows only its age. */
+/** The visual style and label for each status of a backup or a copy. A backup that is `ok` shows only its age. */
 const VERDICTS = dictionary<readonly [Tone, string]>({
   damaged: ['bad', 'damaged'],
   gone: ['idle', 'guest deleted'],
@@ -23,7 +23,10 @@ const VERDICTS = dictionary<readonly [Tone, string]>({
   unverified: ['warn', 'not verified'],
 })
 
-/** Returns the overall tone of a service. The tone is `good` only if `autopilot status` reports the service as ok. */
+/**
+ * Returns the visual style for a service's overall status. It is `good` only if `autopilot status` reports the service
+ * as ok.
+ */
 export function overallTone(service: ServiceView): Tone {
   const {backup, findings = [], health, isNodeOffline, power, problem, restoreTest, run} = service
   const healthTone = toneOfHealth(health)
@@ -61,7 +64,10 @@ export function CopyState({clock, copy, service}: StateProps & {readonly copy: C
   return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} clock={clock} />
 }
 
-/** Returns the state of a copy. An intact copy counts as a `problem` while a problem finding about its destination is open. */
+/**
+ * Returns the status to show for a backup copy. Even an intact copy is shown as `problem` while its destination has an
+ * unresolved problem.
+ */
 export function copyVerdict({findings = []}: ServiceRow, {place, state}: CopyStatus): string {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
   return state === 'ok' && hasProblem ? 'problem' : state
@@ -96,7 +102,10 @@ export function RestoreTestState({clock, service}: StateProps) {
   )
 }
 
-/** Returns the current problem of a service and its last failed run. Omits messages that the list of findings shows. */
+/**
+ * Returns the current problem of a service and its last failed run. Omits messages that the page already shows in its
+ * list of backup problems.
+ */
 export function problemLines({cause, failure, findings = [], problem}: ServiceRow, clock: PageClock): string[] {
   const failed = failure && `last ${failure.kind} failed ${clock.at(Date.parse(failure.at))}: ${failure.message}`
   const lines = [cause && `unreachable because of ${cause}`, problem === failure?.message ? undefined : problem, failed]

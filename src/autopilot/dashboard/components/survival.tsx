@@ -10,7 +10,10 @@ import {ServiceLinks} from './links.js'
 
 const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site', [COMPROMISED]: 'Break-in'})
 
-/** Shows the results of `autopilot status --lost`, with one row for each location that can be lost. */
+/**
+ * Shows which backups would survive a disaster, with one row for each machine or site that could be lost. The data is
+ * the same as for `autopilot status --lost`.
+ */
 export function SurvivalTable({
   clock,
   scenarios,
@@ -18,7 +21,7 @@ export function SurvivalTable({
   readonly scenarios: readonly Scenario[]
   readonly clock: PageClock
 }) {
-  // Losses that affect no service share one row.
+  // Combine all disaster scenarios that affect no service into one table row.
   const harmless = scenarios.filter(({survivors}) => survivors.every((survivor) => !isAffected(survivor)))
   return (
     <table class="survival">

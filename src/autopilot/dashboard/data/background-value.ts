@@ -20,7 +20,8 @@ export class BackgroundValue<T> {
   latest(): T | undefined {
     const {clock, maxAgeMs, onError} = this.options
     const age = Math.abs(clock.now() - this.#startedAt)
-    // After a long time without requests, a placeholder is better than a result that may no longer be true.
+    // Discard the cached value after a long time without requests. Showing a loading placeholder is better than showing
+    // outdated data.
     if (age >= 2 * maxAgeMs) this.#value = undefined
     if (age >= maxAgeMs) {
       this.#startedAt = clock.now()

@@ -3,7 +3,10 @@ import {refreshTargets} from '../../jobs/scrub.js'
 import {primaryTargets} from '../../settings/target.js'
 
 const MIN_INTERVAL_MS = 60_000
-/** A request waits at most this long for the scan, and then uses the previously recorded state. */
+/**
+ * How long a request waits for a scan of the backup destination, in ms. After that, it uses the results of the previous
+ * scan.
+ */
 const MAX_WAIT_MS = 2000
 
 /** Scans the primary destination for API clients and Prometheus, at most once a minute. */

@@ -10,7 +10,10 @@ import type {ServiceSettings} from '../../settings/settings.js'
 import {primaryTarget} from '../../settings/target.js'
 import type {BackupAttempt} from '../../state/state.js'
 
-/** The states of a day in the calendar. If a day has several states, the calendar shows the earliest in this list. */
+/**
+ * The backup states that a day in the calendar can have. If several apply, the calendar shows the one that comes first
+ * in this list.
+ */
 const DAY_STATES = ['damaged', 'missing', 'held', 'verified', 'unverified', 'expired', 'none'] as const
 export type DayState = (typeof DAY_STATES)[number]
 
@@ -26,7 +29,7 @@ export interface BackupCalendar {
 }
 
 interface DatedState {
-  /** ms since 1970 */
+  /** When the backup was made or attempted, in ms since 1970. */
   readonly time: number
   readonly state: DayState
 }
@@ -38,7 +41,8 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
   const dueTimes = firstDueTimes(autopilot, today - CALENDAR_DAYS * DAY_MS)
   const attempts = new Map<string, BackupAttempt[]>()
-  // Attempts from before the first day show that backups of a service were already due on that day.
+  // Also read backup attempts from before the calendar's first day. They show that the service was already being backed
+  // up, so a gap at the start counts as a missing backup.
   for (const attempt of state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS)) {
     if (!attempts.has(attempt.service)) attempts.set(attempt.service, [])
     attempts.get(attempt.service)?.push(attempt)
@@ -61,10 +65,12 @@ function statesByDay(
   const stored = storedStates(autopilot, service)
   const newestTime = Math.max(0, ...stored.map(({time}) => time))
   const made = attempts.filter(({isOk}) => isOk)
-  // Retention never deletes the newest backup, so a backup can only have expired if a later one exists.
+  // A backup that was made but no longer exists counts as expired only if a newer one exists. Otherwise it counts as
+  // missing, because retention never deletes the newest backup.
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 
-  // Gaps before the first recorded attempt may come from retention, for example after the state database was rebuilt.
+  // Do not mark days before the first recorded backup attempt as missing. Their backups may simply have expired, and
+  // the state database may have been rebuilt since.
   const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
   const backupTimes = [...stored, ...made].map(({time}) => time)
   const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)
@@ -72,7 +78,8 @@ function statesByDay(
   const missedTimes = service.backup ? dueTimes.filter((due) => due > trackedSince && !isMet(due)) : []
   const missed = [...failedTimes, ...missedTimes].map((time): DatedState => ({time, state: 'missing'}))
 
-  // Later entries replace earlier ones: a day with a stored backup is not missing because another attempt failed.
+  // For each day, later entries in this list override earlier ones. That way, a day with a stored backup is not marked
+  // as missing just because another attempt failed.
   const layers = [missed, service.isGone ? [] : removed, stored]
   return new Map(layers.flatMap((layer) => [...groupByDay(layer, autopilot.settings.timeZone)]))
 }
@@ -102,7 +109,10 @@ function groupByDay(entries: readonly DatedState[], timeZone: string): Map<numbe
   return byDay
 }
 
-/** Returns the first scheduled backup time of each day. Omits a time while its backup may still be running. */
+/**
+ * Returns the time of the first scheduled backup on each day. A time is omitted if it is so recent that its backup may
+ * still be running.
+ */
 function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since: number): number[] {
   const times = new Map<number, number>()
   let after = since
@@ -111,7 +121,8 @@ function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since:
     if (due + GRACE_MS > timing.now()) return [...times.values()]
     const day = localDay(due, timeZone)
     if (!times.has(day)) times.set(day, due)
-    // Skipping the rest of the day keeps a schedule such as "every minute" cheap.
+    // Only the first scheduled backup of each day matters, so skip to the next day. This keeps a schedule such as
+    // "every minute" fast to evaluate.
     after = due
     while (localDay(after + QUARTER_HOUR_MS, timeZone) === day) after += QUARTER_HOUR_MS
   }

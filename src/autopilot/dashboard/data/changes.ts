@@ -11,7 +11,10 @@ export type Change = StateChange | {readonly event: 'transfers'; readonly data: 
 
 const INTERVAL_MS = 1000
 const RECENT_RUNS = 20
-/** Fields that change with every health check. Comparing rows ignores these fields, so that they trigger no events. */
+/**
+ * Database fields that change with every health check. They are ignored when detecting changes, so that they do not
+ * trigger page refreshes.
+ */
 const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, uptime: 0}
 
 /** Polls the state database and notifies listeners of changes, including changes made by other processes. */

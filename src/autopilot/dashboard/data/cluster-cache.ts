@@ -21,7 +21,7 @@ export interface ClusterSnapshot {
   readonly readAt?: number
 }
 
-/** Caches the state of the cluster. A page request reads the cluster again, at most once a minute. */
+/** Caches the state of the cluster. Page requests refresh the cache, at most once a minute. */
 export class ClusterCache {
   #request: {readonly at: number; readonly finished: Promise<void>} | undefined
   #snapshot: ClusterSnapshot = {}

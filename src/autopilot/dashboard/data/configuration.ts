@@ -42,8 +42,8 @@ export function configurationText(settings: AutopilotSettings): string {
 }
 
 /**
- * Fails the type check if a destructuring omits a setting. Every new setting must therefore be shown or hidden
- * explicitly, and cannot leak a secret by default.
+ * Causes a compile error if the code for the configuration page does not handle every setting. Each new setting must
+ * therefore be shown or hidden explicitly, and cannot leak a secret by default.
  */
 function assertComplete(_rest: Readonly<Record<string, never>>): void {}
 
@@ -187,8 +187,8 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
 }
 
 function monitoringOf(monitoring: MonitoringSettings): object {
-  // The monitoring section omits `cluster`, which has no config key, and the health checks, which appear under their
-  // services.
+  // Two fields are left out of the displayed monitoring settings. `cluster` has no config key, and the health checks
+  // are shown under their services.
   const {cluster: _cluster, services: _services, ...shown} = monitoring
   const {failureThreshold, intervalMs, maintenance, successThreshold, uplink, ...rest} = shown
   assertComplete(rest)
@@ -230,7 +230,10 @@ function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
   })
 }
 
-/** Lists the events of a channel. The default setting is shown as in the config file, instead of as 18 event names. */
+/**
+ * Lists the events that a notification channel subscribes to. The default selection is shown in its short form, instead
+ * of as 18 event names.
+ */
 function eventList(events: ReadonlySet<NotificationEvent>): string[] {
   const others = [...events].filter((event) => event !== 'summary')
   return groupOf(new Set(others)) === 'failure' ? ['failure', 'summary'] : [...events]
@@ -238,7 +241,7 @@ function eventList(events: ReadonlySet<NotificationEvent>): string[] {
 
 function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined): object {
   const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
-  // `guestName` and `isGone` come from the cluster, not from the config file.
+  // Do not show `guestName` and `isGone` as settings, because they come from the cluster and not from the config file.
   const {
     consistency,
     databases,

@@ -5,7 +5,7 @@ import {targetStatus} from '../../catalog/target-status.js'
 import {assess} from '../../catalog/verdict.js'
 import {copyTargets, isInCluster, primaryTargets, type Target} from '../../settings/target.js'
 
-/** The recorded contents of one folder, repository or Proxmox storage. */
+/** A summary of the backups in one folder, repository or Proxmox storage, as of the last scan. */
 export interface DestinationSummary {
   /** The name from `backup.copies`, or `backup` for the primary destination. */
   readonly name: string
@@ -17,13 +17,19 @@ export interface DestinationSummary {
   /** Number of services that have a recent, verified backup at this destination. */
   current: number
   backups: number
-  /** Exact for archives. For a repository, the size of the unique data before compression. */
+  /**
+   * Total size of the backups at this destination. It is exact for archives. For a restic repository, it is the size of
+   * the unique data before compression.
+   */
   usedBytes: number
   /** Why the latest scan failed. */
   scanProblem: string | undefined
 }
 
-/** Summarizes each destination from the catalog. The primary destination appears once for files and once per Proxmox storage. */
+/**
+ * Summarizes the known backups at each destination. The primary destination appears once for file backups, and once for
+ * each Proxmox storage.
+ */
 export function destinationSummaries(autopilot: Autopilot): DestinationSummary[] {
   const {catalog, settings, timing} = autopilot
   const backedUp = settings.services.filter(({backup}) => backup)
@@ -68,7 +74,10 @@ function emptySummary({destination, service}: Target, newest: Receipt | undefine
   return {name, storage, folder, services: 0, current: 0, backups: 0, usedBytes: 0, scanProblem: undefined}
 }
 
-/** A repository stores its oldest backup in full, and only the added data of each later backup. */
+/**
+ * Returns the space that backups take up. In a deduplicating repository, the oldest backup counts in full, and each
+ * later one only with the data that it added.
+ */
 function storedBytes(newestFirst: readonly Receipt[]): number {
   const sizes = newestFirst.map((receipt) => {
     const added = receipt === newestFirst.at(-1) ? undefined : receipt.addedBytes

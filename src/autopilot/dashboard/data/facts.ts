@@ -45,8 +45,8 @@ export interface BackupRow {
   readonly sizeBytes: number
   readonly state: string
   /**
-   * IDs of the findings that protect the backup from retention. `baseline` means that the backup is kept to detect a
-   * slow data loss.
+   * Why the backup is kept from deletion: the IDs of unresolved problems, or `baseline` if it serves as a reference for
+   * detecting gradual data loss.
    */
   readonly heldBy?: readonly string[]
 }
@@ -126,8 +126,8 @@ export class Facts {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
         const outside = rows.get(monitored('external', status.name).name)
-        // A service that a run is working on shows only health problems, because the run may be fixing the other
-        // problems.
+        // While a job is working on a service, show only its health problems. The job may be fixing the others, such as
+        // an overdue backup.
         const own = run === undefined ? status.problem : checked.get(status.name)?.problem
         const problem =
           own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
@@ -144,7 +144,8 @@ export class Facts {
   infrastructure(): HealthRow[] {
     const {state} = this.autopilot
     const others = [...this.health().values()].filter((item) => !isOfService(item))
-    // Failed notification channels and `doctor` findings are recorded as open alerts, not as health check results.
+    // Failed notification channels and the problems that `homelab doctor` found have no health check results, so read
+    // them from the open alerts.
     const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
     const problems = found.map(({name, turns}): HealthRow => {
       const {at = 0, text} = turns.at(-1) ?? {}
@@ -234,7 +235,7 @@ export class Facts {
     })
   }
 
-  /** Returns the times of the backups that the steps of a run can refer to, by backup ID, in ms since 1970. */
+  /** Returns the creation time of each backup that a job run may mention, by backup ID, in ms since 1970. */
   backupTimes({steps}: RunDetails): Map<string, number> {
     const {catalog, settings} = this.autopilot
     const names = new Set(steps.map(({service}) => service.split('@')[0]))

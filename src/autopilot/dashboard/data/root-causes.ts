@@ -13,11 +13,11 @@ export interface RootCause {
   readonly isDown: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
-  /** Names of the affected services that have no more urgent problem of their own. */
+  /** Names of the affected services for which this outage or shared problem is the most urgent one. */
   readonly explained: readonly string[]
 }
 
-/** Describes the backup states that have no problem text of their own. */
+/** Default descriptions for backup states that come without a problem message. */
 const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
 /**
@@ -35,7 +35,10 @@ export function rootCauses(
   return [...causes, ...sharedProblems(services.filter(({name}) => !explained.has(name)))]
 }
 
-/** Returns the failed infrastructure, and the failed services that other services depend on. The widest outage comes first. */
+/**
+ * Returns the failed infrastructure, and the failed services that other services depend on. The outage that affects the
+ * most services comes first.
+ */
 function outages(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
   const blamed = new Set(services.flatMap(({cause}) => cause ?? []))
   const failed = [
@@ -58,7 +61,8 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Healt
 
 function outageTitle(name: string, state: string | undefined): string {
   if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
-  // Service names have no spaces, and must keep their spelling.
+  // Capitalize the name for the title, unless it is a service name, which must keep its spelling. Only service names
+  // contain no space.
   const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
   if (state === 'up') return `${subject} has just recovered`
   return `${subject} is ${state === 'down' ? 'down' : 'failing'}`
@@ -97,7 +101,7 @@ function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
 
 function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): string | undefined {
   if (cause !== undefined) return `unreachable because of ${cause}`
-  // Findings have their own list, which includes the next step.
+  // Skip a problem that the page already shows in its list of backup problems, where it comes with a suggested fix.
   if (findings.some(({message}) => message === problem)) return undefined
   if (failure !== undefined && failure.message === problem) return `last ${failure.kind} failed: ${problem}`
   return problem ?? (run === undefined ? BACKUP_PROBLEMS[backup] : undefined)

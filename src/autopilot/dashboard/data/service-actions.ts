@@ -18,7 +18,8 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   const offered = Object.entries(actions).filter(
     ([name, action]) => service !== undefined && action.fits(service) && (applies[name] ?? true),
   )
-  // If a finding holds a backup, restoring that backup is the primary action, and the finding shows its button.
+  // If a backup is kept because of suspected data loss, restoring it is the primary action. Its button is shown next to
+  // that problem instead of here.
   const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
   const primary = preferred.find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, {isDestructive, label}]): OfferedAction => {
@@ -38,7 +39,7 @@ function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<s
   const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
   const lastUpdate = state.lastStep(name, 'update')
   return {
-    // Each finding has its own Acknowledge button.
+    // Offer no general Acknowledge button for the service, because each listed problem has its own.
     acknowledge: false,
     backup: isAvailable,
     restore: isIdle && hasBackup,

@@ -18,20 +18,28 @@ export interface ServiceContext {
   /** The node or host that runs the service. Undefined for a guest that cannot be located. */
   readonly node: string | undefined
   readonly isNodeOffline: boolean
-  /** Only for a guest of the Proxmox VE cluster. */
+  /**
+   * The Proxmox VE guest that runs the service. Undefined if it was not found, or the service is outside the cluster.
+   */
   readonly clusterGuest: Guest | undefined
   readonly power: 'running' | 'stopped' | undefined
-  /** When alerts about the service resume, in ms since 1970. Infinity: when the service is healthy again. */
+  /**
+   * When alerts about a muted service resume, in ms since 1970. Infinity means that they resume once the service is
+   * healthy again.
+   */
   readonly mutedUntil: number | undefined
   /** When the primary destination was last scanned successfully, in ms since 1970. */
   readonly scannedAt: number | undefined
-  /** The backup to restore for each open finding, by finding ID. */
+  /** For each unresolved backup problem, by its ID, the backup that is kept from deletion and can be restored. */
   readonly held: ReadonlyMap<string, Backup>
 }
 
 export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
 
-/** Adds the node, the power state, the mute and the held backups to each service. Sends no requests. */
+/**
+ * Adds display details to each service: its node, whether it is running or muted, and the backups that are kept from
+ * deletion. Sends no requests.
+ */
 export function serviceViews<Row extends ServiceRow>(
   autopilot: Autopilot,
   rows: readonly Row[],
@@ -65,12 +73,16 @@ export function serviceViews<Row extends ServiceRow>(
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {
   if (!isInCluster(service)) return undefined
   const [type, selector] = guestSelector(service)
-  // The cluster omits the names of guests on an offline node, so the recorded VMID is the fallback.
+  // Find the guest by name, or else by its recorded VMID, because the cluster does not list the names of guests on an
+  // offline node.
   const named = findGuestsByName(guests, selector).find((guest) => guest.type === type)
   return named ?? guests.find(({vmid}) => vmid === known?.vmid)
 }
 
-/** Returns the power state from the newest evidence: the list of guests, a passed health check, or a start or stop run. */
+/**
+ * Returns whether a service is running or stopped. Uses the most recent of three sources: the cluster's guest list, a
+ * passed health check, and the last start or stop command.
+ */
 function powerOf(
   {state}: Autopilot,
   {checkedAt, health, name}: ServiceRow,
@@ -91,6 +103,7 @@ function powerOf(
   }
 
   const power = evidence.sort((a, b) => b.at - a.at)[0]?.power
-  // A service that is down may have crashed since its last start.
+  // Do not show a service as running if its health checks fail and the cluster cannot confirm its state. It may have
+  // crashed since it was started.
   return power === 'running' && guest === undefined && health === 'down' ? undefined : power
 }

@@ -12,7 +12,10 @@ const MAX_AGE_MS = 5 * 60_000
 
 /** The dashboard data that is too slow to compute during a request. */
 export class SlowFacts {
-  /** Storage needed by each backup method. Measuring reads samples of the data, so it runs at most once a day. */
+  /**
+   * The storage space that each backup method would need. It is measured at most once a day, because that reads samples
+   * of the data.
+   */
   readonly estimate: BackgroundValue<StorageEstimate>
   readonly forecasts: BackgroundValue<readonly DestinationForecast[]>
   /** The backups that would survive each disaster. Computing them costs one API request per guest. */
@@ -30,7 +33,8 @@ export class SlowFacts {
 
   /** Returns the IP addresses of a guest, or undefined until the first lookup has finished. */
   addresses(guest: Guest): readonly string[] | undefined {
-    // Starting or migrating a guest can change its addresses.
+    // Include the guest's node and status in the cache key, because starting or migrating it can change its IP
+    // addresses.
     const key = [guest.vmid, guest.node, guest.status].join(' ')
     const cached = this.#addresses.get(key) ?? this.#cached(() => guestAddresses(this.autopilot, guest))
     this.#addresses.set(key, cached)

@@ -6,7 +6,10 @@ import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
 
-/** The page of each kind of restore explains its effect, and links to the other kind with the same backup selected. */
+/**
+ * Texts for the two restore pages (as a copy, and in place). Each page explains its effect, and links to the other one
+ * with the same backup selected.
+ */
 const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
   restore: {
     effect: 'The backup is restored separately, and the current data stays unchanged.',
@@ -26,15 +29,18 @@ interface ActionProps {
   /** The last segment of the action's URL. */
   readonly name: string
   readonly plan: ActionPlan
-  /** Hash of the plan. The form submits it, so that the server starts only the plan that the user saw. */
+  /**
+   * Hash of the action's preview. The form submits it, so that the server starts the action only if it still matches
+   * what the user saw.
+   */
   readonly digest: string
   /** Why the server refused the user's previous confirmation. */
   readonly refusal?: string | undefined
 }
 
 /**
- * Shows the options, the plan and the confirm button of an action. `client/plan.ts` updates the plan when an option
- * changes.
+ * Shows the options, the preview and the confirm button of an action. `client/plan.ts` updates the preview when an
+ * option changes.
  */
 export function ActionPage({action, digest, name, plan, refusal, service}: ActionProps) {
   const {answer, fields = []} = plan

@@ -56,7 +56,8 @@ interface AlertProps extends Pick<AlertsProps, 'clock' | 'services'> {
 function Alert({clock, deliveries, services}: AlertProps) {
   const first = deliveries[0]!
   const {severity, text, title} = messageOf(first.id, [first])
-  // Alerts about a copy or a component have subjects such as `photos@usb` or `nas (disk1)`.
+  // Extract the service name from the alert's subject. Alerts about a backup copy or a disk have subjects such as
+  // `photos@usb` or `nas (disk1)`.
   const service = serviceInName(first.service)?.split('@')[0] ?? ''
   const channels = deliveries.map(
     ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,

@@ -10,7 +10,7 @@ import type {PageClock} from '../data/page-clock.js'
 
 interface BackupsProps extends DestinationsProps {
   readonly calendar: BackupCalendar
-  /** Undefined while the scenarios are being computed. */
+  /** Which backups would survive each disaster scenario. Undefined while that is still being computed. */
   readonly scenarios: readonly Scenario[] | undefined
   readonly clock: PageClock
 }

@@ -18,8 +18,9 @@ button{margin-top:.75rem;border-color:transparent;background:light-dark(#1f6f5c,
 `
 
 /**
- * Submits the secret of a login link. Otherwise, continues a session when a bookmark or an alert links to a page without the session
- * path. `client/script.ts` stores that path in the local storage, which other ports of the host cannot read.
+ * Script of the login page. If the page was opened from a login link, it submits the link's secret. Otherwise it tries
+ * to resume an existing session, because bookmarks and links in alerts lack the session's URL prefix.
+ * `client/script.ts` saves that prefix in local storage, which applications on other ports cannot read.
  */
 export const LOGIN_SCRIPT = String.raw`
 const form = document.forms[0]
@@ -39,7 +40,7 @@ const REJECTIONS = {
 export interface LoginForm {
   /** Path of the page to open after the login. */
   readonly next: string
-  /** A secret from a link. The page submits it automatically. */
+  /** The secret from a login link. The login page submits it automatically. */
   readonly secret?: string
   /** The kind of secret that the server has just rejected. */
   readonly rejected?: keyof typeof REJECTIONS

@@ -80,7 +80,10 @@ export function OverviewPage(props: OverviewProps) {
   )
 }
 
-/** Answers "is my data safe?". The tone is `good` only if `autopilot status` would succeed and nothing awaits a review. */
+/**
+ * Returns the overview's headline, which tells users whether their data is safe. It is shown as `good` only if
+ * `autopilot status` would succeed and no problem is waiting for the user's review.
+ */
 function headline(services: readonly ServiceView[], causes: readonly RootCause[], findings: number): [Tone, string] {
   const count = services.length
   const troubled = services.filter((service) => needsAttention(service) || service.problem !== undefined).length

@@ -178,7 +178,8 @@ function RecentRuns({clock, service: {runs}}: Pick<ServiceProps, 'clock' | 'serv
         <tbody>
           {runs.map((step) => {
             const [tone, outcome] = stepState(step)
-            // The summary of a successful backup or restore is a backup ID, which means nothing to the reader.
+            // Hide a job's summary if it is just a backup ID, which means nothing to the reader. That is the case for
+            // successful backups and restores.
             const isBackupId = step.summary === step.result?.['backup']
             return (
               <tr>

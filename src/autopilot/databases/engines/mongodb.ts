@@ -1,8 +1,8 @@
 import type {Engine} from '../engine.js'
 
 /**
- * MongoDB has no dumper, because mongodump is not consistent on a standalone server. Its files are consistent while it
- * is paused, since they include the journal.
+ * MongoDB is not dumped, because mongodump is not consistent on a standalone server. Instead, its files are copied
+ * while it is paused, which is safe because they include the journal.
  */
 export const mongodb: Engine = {
   name: 'mongodb',

@@ -11,7 +11,10 @@ const DUMP_FILE = 'dump.sql'
 const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
 const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
-/** SQL that locks the passwordless root accounts of a new data directory, in case the dump does not replace them. */
+/**
+ * SQL that locks the passwordless root accounts of a freshly initialized MySQL server, in case the dump does not
+ * replace them.
+ */
 const CLOSE_ROOT = {
   MariaDB: `DROP USER IF EXISTS root@'127.0.0.1', root@'::1';
     SET PASSWORD = '${UNUSABLE_HASH}';
@@ -27,7 +30,7 @@ export const mysql: Engine = {
   dumper: {connect, load},
 }
 
-/** The arguments and the input of the scripts that log in. */
+/** The arguments and stdin for shell scripts that log in to MySQL. */
 interface Login {
   readonly args: readonly string[]
   readonly input: string
@@ -56,7 +59,7 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       facts.filter(([first]) => first === type).map(([, value = '']) => value)
     const namesOf = (type: string): string[] => valuesOf(type).map((hex) => Buffer.from(hex, 'hex').toString())
 
-    // The server lists folders such as lost+found as databases with this prefix.
+    // MySQL lists folders such as lost+found as if they were databases, with this prefix.
     const readable = namesOf('database').filter((name) => !isSystemSchema(name) && !name.startsWith('#mysql50#'))
     const databases = declared?.database === undefined ? readable : [declared.database]
     const isAdmin = valuesOf('admin').length > 0
@@ -68,11 +71,11 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       })
     }
 
-    // Only InnoDB supports consistent snapshots, so other tables need a lock. Locking the whole server needs an
-    // administrator.
+    // Only InnoDB tables can be dumped consistently without a lock. Locking the whole server requires an administrator
+    // login.
     const needsLock = namesOf('needs-lock').some((name) => databases.includes(name))
     const lock = isAdmin && databases.length > 1 ? '--lock-all-tables' : '--lock-tables'
-    // The system tables come last, so that routines can be loaded into a newer server.
+    // Dump the system tables last, so that stored routines can also be loaded into a newer server version.
     const schemas = hasAccounts ? [...databases.filter((name) => name !== 'mysql'), 'mysql'] : databases
     const args = [...login.args, accounts, needsLock ? lock : '--single-transaction', '--databases', '--', ...schemas]
     yield* run(shell, DUMP, {args, input: login.input, outputFile: `${folder}/${DUMP_FILE}`})
@@ -91,8 +94,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
 }
 
 /**
- * Decides which accounts to dump. A restore replaces a local data directory, so that needs every readable account. A
- * remote server keeps its accounts.
+ * Decides which MySQL user accounts go into the dump. A local server needs every readable account, because a restore
+ * replaces its whole data directory. A remote server keeps its accounts during a restore.
  */
 function accountsToDump(isAdmin: boolean, hasDirectory: boolean, database: string | undefined): 'all' | 'own' | 'none' {
   if (hasDirectory) return isAdmin ? 'all' : 'own'
@@ -103,7 +106,7 @@ function isSystemSchema(name: string): boolean {
   return SYSTEM_SCHEMAS.includes(name)
 }
 
-/** Returns the databases that have a folder with tables, but are not among the dumped ones. */
+/** Finds databases that are missing from the dump although the data directory has tables for them. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
   // Folder names encode most characters as @ and four hex digits. Letters such as ä have short codes, which are not decoded here.
   const decode = (folder: string): string =>
@@ -117,7 +120,10 @@ function missingDatabases(folders: readonly string[], dumped: readonly string[])
   return folders.map((folder) => decode(folder)).filter((name) => !isSystemSchema(name) && !known.has(toAscii(name)))
 }
 
-/** Counts the rows in the dump itself, because the server's tables have changed since its snapshot. */
+/**
+ * Counts the rows of each table by reading the dump file. Asking the server would give wrong numbers, because its
+ * tables keep changing.
+ */
 function countDump(folder: string, shell: Shell): Async<RowCounts> {
   return run(shell.onHost(), COUNT_DUMP, {args: [`${folder}/${DUMP_FILE}`]}).map((output) =>
     rowCounts(parseRecords(output)),
@@ -154,7 +160,8 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const damage = records.find(([, operation, type]) => operation === 'check' && type?.toLowerCase() === 'error')
     if (damage !== undefined) return fail('check-failed', `CHECK TABLE failed for ${damage[0]}: ${damage[3]}`)
 
-    // Copy the saved option files last, so that their options never apply to the temporary server.
+    // Copy the backed-up MySQL option files last, so that their settings never apply to the temporary server that loads
+    // the dump.
     for (const name of files.filter((file) => !(needsUpgrade && file.endsWith('_upgrade_info')))) {
       yield* run(shell, 'umask 077; cat >"$1"', {args: [`${dataPath}/${name}`], inputFile: `${folder}/${name}`})
     }
@@ -163,7 +170,7 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
   })
 }
 
-/** Returns the recorded variables as lines of an option file. */
+/** Formats the server variables that were saved with the dump as lines of a MySQL option file. */
 function serverOptions(settings: DumpContents['settings']): Result<string, Failure> {
   const lines: string[] = []
   for (const name of VARIABLES) {
@@ -204,7 +211,10 @@ function rowCounts(records: readonly (readonly string[])[]): RowCounts {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** Runs a script, and gives its failure the kind that the script names. */
+/**
+ * Runs a MySQL shell script. If its error message contains a failure kind as a prefix, the returned failure gets that
+ * kind.
+ */
 function run(shell: Shell, script: string, options?: ScriptOptions): Async<string> {
   return shell.run(script, options).mapErr((failed) => {
     const kind = SCRIPT_FAILURES.find((candidate) => failed.message.includes(`${candidate}: `))

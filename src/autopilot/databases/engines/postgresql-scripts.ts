@@ -1,7 +1,10 @@
 /** Shell scripts and SQL for PostgreSQL. They must work with busybox and dash, and without pg_ctl. */
 import {DISPLACED_FOLDER} from '../../catalog/metadata.js'
 
-/** Defines `fail`, `major PROGRAM`, and `find_programs VERSION PROGRAM…`, which prefers the newest version if none is given. */
+/**
+ * Defines shell helpers. `fail` exits with a message, and `major PROGRAM` prints a program's major version.
+ * `find_programs VERSION PROGRAM…` locates the PostgreSQL programs, and prefers the newest if VERSION is empty.
+ */
 const TOOLS = String.raw`
 cd /
 unset PGSERVICE PGHOSTADDR PGOPTIONS PGCLIENTENCODING
@@ -23,7 +26,8 @@ find_programs() {
 `
 
 /**
- * Exports the variables of a login that works, and removes its arguments.
+ * The start of every script that logs in to PostgreSQL. It finds working credentials, exports them as environment
+ * variables, and consumes five arguments.
  * $1: data directory, $2: server, $3: port, $4: user, $5: database (each may be empty), stdin: password
  */
 const LOG_IN = String.raw`${TOOLS}
@@ -121,7 +125,7 @@ query "SELECT json_build_object(
     'cronDatabase', (SELECT setting FROM pg_settings WHERE name = 'cron.database_name'))))
 FROM pg_database d, pg_roles r WHERE datname = 'template0' AND r.oid = 10"`
 
-/** The name of the table `c` in the schema `n`, as the comments of pg_dump spell it. */
+/** SQL expression for `schema.table`, with line breaks replaced by spaces to match the comments in pg_dump's output. */
 const TABLE_NAME = `translate(n.nspname || '.' || c.relname, chr(10) || chr(13), '  ')`
 const USER_RELATIONS = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'`
@@ -167,7 +171,10 @@ done
 # GNU tar exits with 1 if a file has changed meanwhile, as in a folder with archived WAL files.
 tar -cf - "$@" || { [ $? = 1 ] && tar --version | grep -q GNU; }`
 
-/** Prints the lines of the dump `$1` that `countRows` needs, with their numbers. */
+/**
+ * Shell script that prints the lines of the dump `$1` at which table data starts and ends, with line numbers.
+ * `countRows` derives the row counts from them.
+ */
 export const OUTLINE_DUMP = String.raw`
 LC_ALL=C grep -anoE 'FROM stdin;$|^\\\.$|^-- (Data for Name: .*|load via partition root|PostgreSQL database (cluster )?dump complete$)' "$1"
 [ $? -le 1 ]`
@@ -216,8 +223,8 @@ done
 fail "the server did not start: $(tail -n 2 "$PGHOST/log")"`
 
 /**
- * Shell script that loads the dump of the roles from stdin. The superuser exists already, and must be able to log in
- * until the load is complete.
+ * Shell script that loads the dumped PostgreSQL roles from stdin. It skips creating the superuser, who already exists,
+ * and keeps that user's login enabled for the rest of the load.
  */
 export const LOAD_ROLES = `${SCRATCH}
 existing=$(sql -c "SELECT format('CREATE ROLE %I;', current_user)") || exit
@@ -266,7 +273,10 @@ until [ -s "$PGHOST/status" ]; do sleep 0.1; done
 rm -f "$PGDATA/postmaster.opts"
 initdb --sync-only >/dev/null`
 
-/** Replaces the configuration of initdb. $1: data directory, stdin: the archive from `PACK_CONFIGURATION` */
+/**
+ * Shell script that replaces initdb's default configuration files with those from the backup.
+ * $1: data directory, stdin: the archive from `PACK_CONFIGURATION`
+ */
 export const UNPACK_CONFIGURATION = `
 cd "$1" && rm -f postgresql.conf pg_hba.conf pg_ident.conf && tar -xf -`
 

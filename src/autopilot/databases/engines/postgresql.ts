@@ -32,7 +32,10 @@ const SETTINGS = z.object({
   cronDatabase: z.optional(z.string()),
   /** The names of the dumped databases, as JSON. */
   databases: z.string(),
-  /** `directory` if the dump replaces a data directory, otherwise `network`. */
+  /**
+   * Where the dump came from: `directory` for a local data directory, which a restore replaces, or `network` for a
+   * remote server.
+   */
   origin: z.string(),
 })
 type Settings = z.infer<typeof SETTINGS>
@@ -62,7 +65,7 @@ function connect({declared}: Database, shell: Shell): Async<Connection> {
     const run: RunLoggedIn = (script, args = [], outputFile = '') =>
       shell.run(script, {args: [...login, ...args], input: password, outputFile})
     yield* run(scripts.DESCRIBE_SERVER).mapErr((failed) => ({hint: loginHint(failed, shell), ...failed}))
-    // A dump that replaces the data directory must contain all of its databases.
+    // A restore replaces the whole data directory with this dump, so the dump must contain every database.
     const only = shell.dataPath === undefined ? declared?.database : undefined
     return ok({dump: (folder: string) => dump(folder, only, run, shell)})
   })
@@ -158,7 +161,8 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
     }
 
     yield* run(scripts.STOP_SERVER, [settings.superuserLogin])
-    // Restore the configuration last, because it can make a server run commands and open connections.
+    // Restore PostgreSQL's configuration files only after the dump is loaded, because their settings can make the
+    // temporary server run commands and open connections.
     if (settings.origin === 'directory') {
       const inputFile = `${folder}/${CONFIGURATION_FILE}`
       yield* shell.run(scripts.UNPACK_CONFIGURATION, {args: [dataPath], inputFile}).mapErr(blameDump)
@@ -181,8 +185,8 @@ function initdbOptions({checksums, collate, ctype, encoding, locale, localeProvi
 }
 
 /**
- * Returns the dump file of a database. The name is encoded, because it may contain slashes. The buffer replaces
- * unpaired surrogates, which cannot be encoded.
+ * Returns the path of a database's dump file. The name is URL-encoded, because it may contain slashes. It passes
+ * through a Buffer first, because `encodeURIComponent` throws on unpaired surrogates.
  */
 function fileOf(folder: string, database: string): string {
   return `${folder}/database-${encodeURIComponent(Buffer.from(database).toString())}.sql`
@@ -200,7 +204,8 @@ function readDump(file: string, shell: Shell): Async<ReadonlyMap<string, number>
 }
 
 /**
- * Counts the rows of a dump, in which each row is one line. Returns undefined if the closing line is missing.
+ * Counts the rows per table in a PostgreSQL dump, where each row is one line. Returns undefined if the dump is
+ * truncated.
  * @param outline the output of `OUTLINE_DUMP`
  */
 export function countRows(outline: string): ReadonlyMap<string, number> | undefined {
@@ -234,7 +239,10 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
   return isComplete ? tables : undefined
 }
 
-/** Adds rows to a table's count. Two tables can have the same qualified name, such as `"a.b".c` and `a."b.c"`. */
+/**
+ * Adds rows to a table's count instead of overwriting it, because two tables can have the same qualified name, such as
+ * `"a.b".c` and `a."b.c"`.
+ */
 function addRows(tables: Map<string, number>, table: string, rows: number): void {
   tables.set(table, (tables.get(table) ?? 0) + rows)
 }
@@ -252,8 +260,8 @@ function blameDump(failed: Failure): Failure {
 }
 
 /**
- * Sets the failure kind of a failed script. A full disk or an unreachable host keeps its own kind, because the dump and
- * the programs are not at fault.
+ * Assigns a failure kind to a failed PostgreSQL script. A full disk or an unreachable host keeps its original kind,
+ * because neither the dump nor the tools are at fault.
  */
 function reclassify(failed: Failure, kind: Failure['kind']): Failure {
   if (failed.kind !== 'task-failed') return failed

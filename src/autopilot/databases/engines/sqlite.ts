@@ -9,7 +9,10 @@ import type {Shell} from '../shell.js'
  */
 export const JOURNALS = ['-wal', '-journal'] as const
 
-/** Runs the statements on stdin, or with a second argument copies the database there. For hosts without the sqlite3 program. */
+/**
+ * Python replacement for the sqlite3 program, for hosts that lack it. It runs the SQL on stdin, or copies the database
+ * to the path in the second argument.
+ */
 const PYTHON = `import sqlite3, sys
 try:
     database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
@@ -88,7 +91,10 @@ select printf('select %Q, count(*) from "%w";', hex(name), name) from sqlite_mas
 SQL
 true`
 
-/** Matches errors that do not mean damage: the tool is older than the application, or lacks one of its extensions. */
+/**
+ * Matches SQLite errors that do not indicate damage: the sqlite3 tool is older than the application's SQLite, or lacks
+ * an extension.
+ */
 const UNCHECKABLE =
   /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
 /** Matches constraint violations. The application has stored invalid data, but the file is intact. */
@@ -108,16 +114,17 @@ export async function hasSqliteTool(shell: Shell): Promise<boolean> {
 }
 
 /**
- * Writes a consistent copy of a database that may be in use to `copy` in an empty folder. Its `JOURNALS` may be beside it. Fails if the
- * folder is full, or if the database keeps changing and cannot be locked.
+ * Copies a live SQLite database consistently to the file `copy` in an empty folder. Journal files may be copied next to
+ * it. Fails if the disk is full, or if the database keeps changing and cannot be locked.
  */
 export function copySqlite(file: string, folder: string, shell: Shell): Async<unknown> {
   return shell.run(COPY, {args: [file, `${uriOf(file)}?mode=ro`, folder]})
 }
 
 /**
- * Checks a database that nothing else is using, and counts its rows. Fails only if the shell does.
- * @param options.isQuick skips comparing the indexes with their tables, which takes many times as long
+ * Checks the integrity of an SQLite database that nothing else is using, and counts its rows. Damage is part of the
+ * result: the call fails only if the script cannot run.
+ * @param options.isQuick skips comparing the indexes with their tables, which is the slowest step
  * @param options.mergesWal applies and removes a `-wal` file. Otherwise, journals are ignored and nothing is written.
  */
 export function checkSqlite(

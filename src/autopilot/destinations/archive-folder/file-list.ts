@@ -7,7 +7,10 @@ import {TarListing} from '../../programs/tar.js'
 import type {SharedFolder} from '../shared-folder.js'
 import {appendSealed, readSealed, Sealer, type Checksums, type Seal} from './sealed-file.js'
 
-/** Entries are compressed in batches of about this many characters. gzip treats concatenated members as one file. */
+/**
+ * The file list is compressed in batches of about this many characters. The batches can simply be appended, because
+ * concatenated gzip streams form a valid gzip file.
+ */
 const BATCH_LENGTH = 2 ** 20
 
 /** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */

@@ -7,7 +7,7 @@ import type {Target} from '../../settings/target.js'
 import type {MarkedFolder} from '../marker.js'
 import {codeOf, SharedFolder} from '../shared-folder.js'
 
-/** The folder with the archives of one service, on a disk whose marker has been checked. */
+/** The folder with the archives of one service. It has been checked that the expected disk is mounted there. */
 export interface ServiceFolder {
   readonly root: string
   readonly target: Target
@@ -39,14 +39,14 @@ export async function withFolder<T>(
   }
 }
 
-/** Runs file operations that may throw. Fails like `explain`. */
+/** Runs file operations in a backup folder, and converts thrown errors to failures with `explain`. */
 export function tryInFolder<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
   return ResultAsync.fromThrowable(async () => work())().orElse((error) => explain(at, action, error))
 }
 
 /**
- * Converts a filesystem error to a failure: `no-capacity` for a full disk, otherwise `task-failed`. If the disk has
- * been disconnected, fails like `MarkedFolder.check` instead.
+ * Converts a filesystem error to a failure: `no-capacity` for a full disk, otherwise `task-failed`. If the backup disk
+ * has been disconnected, reports that instead.
  */
 export function explain(at: ServiceFolder, action: 'read' | 'write to', error: unknown): Result<never, Failure> {
   return at.disk.check().andThen(() => err(failureOf(at, action, error)))

@@ -10,7 +10,7 @@ import {parseSummary} from '../summary.js'
 const MAX_BYTES = 2 ** 26
 /** Matches an archive name, `ID.FORMAT` or `ID.FORMAT.COMPRESSION`. A matching name cannot point outside the folder. */
 const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
-/** Error codes that mean that this machine ran out of resources, not that the file is damaged. */
+/** Error codes for running out of memory or file descriptors. They do not mean that the file being read is damaged. */
 const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
@@ -21,7 +21,7 @@ const manifestSchema = z.object({
   version: z.literal(1),
   service: z.string(),
   run: z.string(),
-  /** A random value that differs for each replica of a backup. Absent in older backups. */
+  /** A random value that differs for each stored copy of a backup. Absent in older backups. */
   nonce: text,
   configFile: text,
   computer: text,
@@ -45,7 +45,7 @@ const manifestSchema = z.object({
   volume: text,
   notes: text,
   summary: z.optional(z.unknown()),
-  // Old versions of homelab, which had no catalog yet, wrote these fields instead of `summary`.
+  // Old versions of homelab wrote these fields instead of `summary`.
   parts: z.optional(z.unknown()),
   warnings: z.optional(z.unknown()),
   counts: z.optional(z.boolean()),
@@ -58,8 +58,8 @@ export interface StoredManifest extends Manifest {
 }
 
 /**
- * Returns the ID of a backup, which is the prefix of all its file names. The run ID is untrusted: it may come from a
- * guest's notes.
+ * Returns the ID of a backup, which is the prefix of all its file names. The run ID in it is sanitized, because it may
+ * come from the notes of a Proxmox backup, which others can edit.
  */
 export function idFor({run, time}: Label): string {
   const timestamp = new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')
@@ -79,8 +79,8 @@ export function isOpaque(manifest: Manifest): boolean {
 }
 
 /**
- * Reads a manifest. Returns undefined if the file is missing or unreadable, or describes another backup than its name
- * says.
+ * Reads a manifest. Returns undefined if the file is missing or unreadable, or if its contents do not match its file
+ * name.
  */
 export function readManifest(
   folder: SharedFolder,
@@ -106,15 +106,15 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 }
 
 /**
- * Describes a replica without reading its archive.
- * @param medium the ID in the folder's marker
+ * Describes a backup from its manifest, without reading its archive.
+ * @param medium the ID of the backup disk
  */
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // The object ID must differ between copies. The nonce distinguishes the autopilot's own copies, even if they have the
-  // same ctime. A copy made by someone else has another ctime. Where ctime has only whole seconds, as on FAT, the
-  // marker distinguishes the disks.
+  // Build an ID that is the same for one file seen through two mounts, but differs between copies of the file. The
+  // random nonce differs between copies made by the autopilot. The ctime differs for copies made by other programs. On
+  // filesystems with coarse timestamps, such as FAT, the disk ID is added.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {
@@ -129,8 +129,8 @@ export function listedFrom(folder: SharedFolder, manifest: StoredManifest, mediu
 }
 
 /**
- * Returns a fingerprint that changes when a file is modified. The catalog compares it with recorded ones, so its format
- * must not change.
+ * Returns a fingerprint that changes when a file is modified. Its format must not change, because it is compared with
+ * fingerprints in the state database.
  */
 export function fingerprintOf(folder: SharedFolder, archive: string): string {
   const stats = folder.stat(archive)

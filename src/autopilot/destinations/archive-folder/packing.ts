@@ -22,7 +22,10 @@ export function compressorOf({
     : {command: compression, args: COMPRESSORS[compression].pack(compressionLevel)}
 }
 
-/** Chooses the compression for a new archive. A base Debian system has gzip, but not zstd. */
+/**
+ * Chooses the compression for a new archive. Falls back to another compressor if the preferred one is not installed: a
+ * base Debian system has gzip, but not zstd.
+ */
 export async function availableCompression(
   {compression, fallbackCompression}: Pick<BackupSettings, 'compression' | 'fallbackCompression'>,
   programs: Programs,
@@ -55,7 +58,10 @@ export function decompressed(input: Chunks, compression: Compression, programs: 
   return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-c']}, programs, true)
 }
 
-/** Like `decompressed`, but the decompressor discards its output, which saves passing all data through this process again. */
+/**
+ * Checks that a compressed stream can be decompressed. Faster than `decompressed`, because the output is discarded
+ * instead of being passed back to this process.
+ */
 export function testedByDecompressor(input: Chunks, compression: Compression, programs: Programs): Chunks {
   if (compression === 'none') return input
   return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-t']}, programs, true)
@@ -77,7 +83,7 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
     }
   }
 
-  // After an input error, `feed` closes stdin normally so that the program exits. The error is thrown afterwards.
+  // If reading the input fails, still close the program's stdin so that it exits. The read error is thrown afterwards.
   void feed()
     .catch((error: Error) => (inputError = error))
     .then(() => child.stdin.end())

@@ -20,7 +20,10 @@ type OnDamage = (damage: Damage) => void
 /** Errors that mean that the file is gone, was replaced by a link, or cannot be read from the disk. */
 const DATA_LOSS_ERRORS = new Set(['EBADMSG', 'EIO', 'ELOOP', 'ENOENT', 'EUCLEAN'])
 
-/** Opens a replica as a stream and as an archive file. Fails with `check-failed` if it is visibly damaged. */
+/**
+ * Opens a stored backup for reading, either decompressed or as the compressed file. Fails with `check-failed` if its
+ * manifest or file size shows damage.
+ */
 export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDamage): Async<Payload> {
   return manifestFor(at, receipt, onDamage).map((manifest): Payload => {
     const {compression, storedBytes} = manifest
@@ -54,15 +57,17 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
 }
 
 /**
- * Verifies a replica by reading and decompressing it from the storage medium. Damage is a result, not a failure. Fails
- * with `not-found` if the manifest is missing, and like `explain` if the disk cannot be read.
+ * Verifies a backup by reading it from the disk and decompressing it. Damage is returned as a successful result, not as
+ * an error. Fails with `task-failed` or `unreachable` if the folder cannot be read, and with `refused` if the disk was
+ * removed.
  */
 export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadResult> {
   let damage: Damage | undefined
   const onDamage: OnDamage = (found) => (damage = found)
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, onDamage)
-    // Take the fingerprint before the read, so that the next listing notices a change made during the read.
+    // Record the file's size and ctime before reading it, so that the next listing notices a change made during the
+    // read.
     const fingerprint = yield* tryInFolder(at, 'read', () =>
       withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
     )
@@ -73,8 +78,8 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
 }
 
 /**
- * Lists the files of a replica from its signed file list, or else by reading the archive. Fails with `not-supported`
- * for disk images, with `not-found` if the replica is missing, and with `check-failed` if it is damaged.
+ * Lists the files in a backup from its signed file list, or else by reading the archive. Fails with `not-supported` for
+ * disk images, and with `check-failed` if the backup is missing or damaged.
  */
 export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   return safeTry(async function* () {
@@ -92,14 +97,15 @@ export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery
   })
 }
 
-/** True if an error from reading a stored file proves it damaged, provided that its disk is still there. */
+/**
+ * True if an error from reading a backup file means that the file is damaged. The caller must also check that the disk
+ * is still connected.
+ */
 export function isDamage(error: unknown): error is Error {
   return error instanceof Damaged || error instanceof UnexpectedEntry || DATA_LOSS_ERRORS.has(codeOf(error) ?? '')
 }
 
-/**
- * Returns the manifest that belongs to a receipt, after checking that nobody has replaced the backup with another one.
- */
+/** Returns the manifest of a recorded backup, after checking that nobody has replaced the backup with another one. */
 function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDamage): Async<StoredManifest> {
   const {name} = at.target.service
   const found = withFolder(at, (folder) => {
@@ -127,7 +133,8 @@ function archiveReader(
     const folder = SharedFolder.open(at.root, at.target.service.name)
     if (folder === undefined) throw new Damaged(`${archive} is gone`)
     try {
-      // Unsigned block checksums cannot be trusted. Compute new ones while comparing the whole file with its checksum.
+      // The block checksums in an unsigned manifest cannot be trusted. Recompute them from the archive, and check the
+      // archive's overall checksum in the same pass.
       if (seal === undefined) {
         const measured = (await sealerOf(folder.read(archive, {...options, end: storedBytes}))).end()
         if (measured.sha256 !== sha256) throw modifiedFileError(folder, archive)
@@ -142,7 +149,7 @@ function archiveReader(
   }
 }
 
-/** Passes stored data to a sink, and distinguishes read errors from errors of the sink. */
+/** Passes backup data to a consumer (`sink`), and distinguishes read errors from errors that the consumer throws. */
 function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDamage): Async<void> {
   let readError: unknown
   const chunks = (async function* () {
@@ -153,8 +160,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // `Readable.from` throws the sink's own error into its generator. This extra generator keeps that from counting as a
-  // read error.
+  // When the consumer fails, `Readable.from` throws that error into the generator it reads from. This extra generator
+  // takes the error, so that it is not mistaken for a read error.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

@@ -4,8 +4,8 @@ import type {ReadOptions, SharedFolder} from '../shared-folder.js'
 
 const BLOCK_BYTES = 32 * 2 ** 20
 /**
- * The read size, which divides the block size. The allocator reuses buffers of this size, but asks the kernel for every
- * larger one.
+ * How many bytes to read at a time. It must divide the checksum block size. Larger buffers are slower, because the
+ * allocator requests each one from the kernel instead of reusing it.
  */
 const CHUNK_BYTES = 2 ** 20
 
@@ -70,8 +70,8 @@ export class Sealer {
 }
 
 /**
- * Appends data to a file and feeds it to `sealer`. The checksums cover the data as written, even if others modify the
- * file.
+ * Appends data to a file and adds it to the checksums in `sealer`. The checksums are computed from memory, so they stay
+ * correct even if someone modifies the file.
  */
 export async function appendSealed(file: FileHandle, sealer: Sealer, data: Uint8Array): Promise<void> {
   for (let done = 0; done < data.length;) {

@@ -34,18 +34,22 @@ interface UploadContext {
   readonly compression: Compression
 }
 
-/** An archive whose data has been written, but not yet read back. */
+/** An archive that has been written, but not yet verified by reading it back. */
 interface Pending extends Draft, Checksums {
   readonly sizeBytes: number
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
-  /** Checksums of the file list, once it is complete. A copied archive gets its list when it is read back. */
+  /**
+   * Checksums of the archive's file list, once that list is complete. For a copied archive, the list is built while the
+   * copy is verified.
+   */
   readonly fileList?: Checksums | undefined
 }
 
 /**
- * Prepares to store an archive. Its files end in `.part` until `commit`, so an existing replica with the same ID
- * survives until then. Fails with `refused` in a read-only run, and like `explain` if the folder cannot be written.
+ * Prepares to store an archive. The new files end in `.part` until `commit`, so an existing backup with the same ID
+ * stays intact until then. Fails with `refused` in a read-only run, and with the failures of `explain` if the folder
+ * cannot be written.
  */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
   return safeTry(async function* () {
@@ -58,7 +62,10 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
   })
 }
 
-/** Deletes all files of a backup. The manifest goes first, so that an interrupted deletion leaves nothing that is listed. */
+/**
+ * Deletes all files of a backup. The manifest is deleted first, so that a half-deleted backup never appears in
+ * listings.
+ */
 export function removeBackup(folder: SharedFolder, id: string): void {
   folder.remove(`${id}.json`)
   for (const name of folder.names()) if (name.startsWith(`${id}.`)) folder.remove(name)
@@ -70,7 +77,7 @@ function uploadTo(context: UploadContext): Upload {
   let pending: Pending | undefined
   let list: FileListWriter | undefined
   let listFile = `${id}.files.gz${UNFINISHED}`
-  /** The unfinished file that a later attempt can continue. */
+  /** The name of a partly copied archive that is kept, so that a later attempt can resume the copy. */
   let resumable: string | undefined
 
   /** Chooses the name of the archive, and starts its file list unless it is a guest backup. */
@@ -121,8 +128,8 @@ function uploadTo(context: UploadContext): Upload {
   }
 
   /**
-   * Discards a partial copy instead of resuming it if its data is wrong, or if it does not fit and would only block
-   * other copies.
+   * Gives up on resuming a partial copy if its data is wrong or the disk is full. On a full disk, keeping it would only
+   * take space from other copies.
    */
   function stopResumingAfter({kind}: Failure): void {
     if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
@@ -182,7 +189,10 @@ function manifestOf({at, label, options}: UploadContext, pending: Pending, summa
   }
 }
 
-/** Signs the manifest and gives all files their final names. The manifest goes last, because it makes the replica visible. */
+/**
+ * Signs the manifest and renames all files of a backup to their final names. The manifest is renamed last, because that
+ * makes the backup appear in listings.
+ */
 function publish({at, folder, id, options}: UploadContext, manifest: Manifest): Listed {
   const key = signingKeyOf(at.autopilot)
   const files = [manifest.archive, ...(manifest.fileList === undefined ? [] : [`${id}.files.gz`]), `${id}.json`]
@@ -193,12 +203,15 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
 
   const replaced = options.replaces?.id
   if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
-  // The replaced replica may have had another compression, and therefore another file name.
+  // Remove leftover files with this ID. The backup that was replaced may have used another compression, and therefore
+  // another file extension.
   for (const name of folder.names()) if (name.startsWith(`${id}.`) && !files.includes(name)) folder.remove(name)
   return listedFrom(folder, {...manifest, trust: key === undefined ? 'unsigned' : 'signed'}, at.disk.medium)
 }
 
-/** Reads a new archive from the storage medium and decompresses it. Returns the checksums of its file list. */
+/**
+ * Verifies a new archive by reading it back from the disk and decompressing it. Returns the checksums of its file list.
+ */
 async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums | undefined> {
   const {compression, fileList, folder, list, seal} = pending
   const name = `${pending.archive}${UNFINISHED}`
@@ -211,8 +224,8 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
     let fingerprint = fingerprintOf(folder, name)
     await drain(listing?.through(read()) ?? test())
     await listing?.end()
-    // If the file was modified during the read, blocks that were already verified may have changed. A network share may
-    // also just update its timestamps late.
+    // If the file's size or ctime changed during verification, verify it again instead of failing. The file may have
+    // been modified, but a network share may also just update timestamps late.
     if (fingerprintOf(folder, name) !== fingerprint) {
       fingerprint = fingerprintOf(folder, name)
       await drain(test())

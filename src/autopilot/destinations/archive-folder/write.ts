@@ -26,9 +26,9 @@ interface Output {
 }
 
 /**
- * Compresses a stream into a new archive. Fails with `check-failed` if a tar archive is incomplete, with the failure of
- * the stream, or like `explain`.
- * @param listing receives the stream, if it is a tar archive whose files are listed
+ * Compresses a stream into a new archive. Fails with `check-failed` if a tar archive is incomplete, with `no-capacity`
+ * if the disk is full, or with the failure of reading the stream or writing the file.
+ * @param listing collects the file list, if the stream is a tar archive that needs one
  */
 export function writeStream(
   at: ServiceFolder,
@@ -88,8 +88,8 @@ function createOutput(at: ServiceFolder, {archive, folder}: Draft): Async<Output
 }
 
 /**
- * Reopens an interrupted copy if its bytes match the original. They must be checked, because they are going to be
- * signed.
+ * Reopens a partly copied archive to resume the copy. Its existing bytes are first compared with the original, because
+ * the finished copy will be signed as authentic.
  */
 function resumeOutput(at: ServiceFolder, {archive, folder}: Draft, source: ArchiveFile): Async<Output | undefined> {
   return safeTry(async function* () {
@@ -114,7 +114,7 @@ async function sealExisting(file: FileHandle, name: string, maxBytes: number): P
   return size > maxBytes ? undefined : sealerOf(chunksOf(file, name, {end: size}))
 }
 
-/** Writes the data that `produce` passes to its sink, flushes it and closes the file. */
+/** Writes the data from `produce` to a file, then flushes and closes the file. */
 function store<T>(at: ServiceFolder, {file, sealer}: Output, produce: (sink: Sink) => Async<T>): Async<T> {
   let ownError: unknown
   const sink: Sink = async (chunks) => {
@@ -134,14 +134,17 @@ function store<T>(at: ServiceFolder, {file, sealer}: Output, produce: (sink: Sin
     const produced = await produce(sink)
     if (produced.isOk()) await file.sync().catch((error: unknown) => (ownError ??= error))
     await file.close().catch((error: unknown) => (ownError ??= error))
-    // Report the write error first. The producer also fails when nobody reads its output, but that is only a
-    // consequence.
+    // If both writing and the data source failed, report the write error. The source then failed only because its
+    // output was no longer read.
     if (ownError !== undefined) yield* explain(at, 'write to', ownError)
     return produced
   })
 }
 
-/** Joins the small chunks of a pipe, because each write to a file costs two thread switches. Each batch overwrites the previous one. */
+/**
+ * Joins small chunks into larger batches, because each file write has a fixed overhead. The buffer is reused, so a
+ * batch is valid only until the next one is requested.
+ */
 async function* batched(chunks: Chunks): Chunks {
   const batch = Buffer.allocUnsafe(BATCH_BYTES)
   let filled = 0

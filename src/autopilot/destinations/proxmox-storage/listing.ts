@@ -30,16 +30,16 @@ interface Location {
 }
 
 /**
- * Lists the backups whose notes have the mark of a service, newest first. Fails with `config-invalid` if the storage is
- * not configured or duplicates another destination, or with the failure of a cluster request.
+ * Lists the Proxmox backups whose notes name the service, newest first. Fails with `config-invalid` if the storage is
+ * not configured or is also used by another destination, or with the failure of a cluster request.
  */
 export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {
   return safeTry(async function* () {
     const location = yield* locate(context, known)
     const {guest, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
-    // After the guest or the state database was lost, the backups of a former guest may be the only ones left to
-    // restore.
+    // If the guest or the state database was lost, the only backups left may be those of an earlier guest with the same
+    // service name. List them in that case.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
     // Only the primary destination searches other storages. For a copy destination, the search would find the
     // originals.
@@ -72,7 +72,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // The primary storage may depend on the node, which is unknown for a deleted guest.
+    // Tolerate an undetermined primary storage here. The storage may depend on the guest's node, which is unknown once
+    // the guest is deleted.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
     return ok({
@@ -84,8 +85,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
 }
 
 /**
- * Fails if an earlier destination uses the same storage. Two empty destinations cannot be recognized as the same from
- * their listings.
+ * Fails if another configured destination uses the same Proxmox storage. Comparing their backups would not reveal that
+ * while both are empty.
  */
 async function checkDistinct(context: StorageContext, guest: Guest, storage: string): Promise<Result<void, Failure>> {
   for (const other of targetsBefore(context.autopilot.settings, context).filter(isProxmoxStorage)) {
@@ -96,7 +97,10 @@ async function checkDistinct(context: StorageContext, guest: Guest, storage: str
   return ok()
 }
 
-/** Fails unless the storage can be listed on all its nodes, because backups would otherwise appear to be missing. */
+/**
+ * Lists a guest's backups on its configured storage. Fails if the storage cannot be listed on one of its nodes, because
+ * backups would otherwise appear to be missing.
+ */
 function listExpected(
   context: StorageContext,
   {guest, storage, vmid}: Location,
@@ -112,7 +116,7 @@ function listExpected(
     const {foreign, own} = await ownershipOf(context, guest, volumes, known)
     const replicas: Listed[] = []
     for (const volume of volumes) {
-      // Some storages report no size, which must not look like a truncated backup.
+      // Some storages report no size. Use the recorded size then, so that the backup does not look truncated.
       const sizeBytes = volume.sizeBytes ?? known.find(({id}) => id === volume.volume)?.sizeBytes
       const listed = await listedOf(context, {...volume, ...defined({sizeBytes})})
       const isAuthentic = own.has(volume.volume)
@@ -142,7 +146,10 @@ function checkVisible({autopilot, reads, service}: StorageContext, storage: stri
   })
 }
 
-/** Lists the marked backups with another VMID, and with `isEverywhere` also those on other storages. */
+/**
+ * Lists the backups whose notes name the service but that have another VMID. With `isEverywhere`, also lists its
+ * backups on other storages.
+ */
 function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
   const {reads, service} = context
   const [type] = guestSelector(service)

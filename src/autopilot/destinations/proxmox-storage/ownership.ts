@@ -11,21 +11,27 @@ import type {MarkedVolume, StorageContext} from './volumes.js'
 
 type Config = Readonly<Record<string, unknown>>
 
-/** Volume IDs by owner. A volume is in neither set if its owner could not be determined. */
+/**
+ * The IDs of backup volumes, split into those of this guest (`own`) and those of other guests (`foreign`). A volume is
+ * in neither set if that could not be determined.
+ */
 export interface Ownership {
   readonly own: ReadonlySet<string>
   readonly foreign: ReadonlySet<string>
 }
 
-/** Limits the requests of one listing. Results are recorded, so the next listing continues with the remaining volumes. */
+/**
+ * How many saved guest configurations one listing may request to find out which guest each backup belongs to. The next
+ * listing continues with the remaining backups.
+ */
 const MAX_CONFIG_READS = 32
 
 /**
- * Decides which volumes belong to the service's guest. The service's marker in the notes and the VMID are not enough:
- * Proxmox VE reuses VMIDs, and other servers write to the same storage. Usually all volumes are known, and no request
- * is needed.
+ * Decides which backup volumes belong to the service's guest. A matching VMID and service name are not enough, because
+ * Proxmox VE reuses VMIDs and other servers may write to the same storage. Usually all volumes are already recorded,
+ * and no request is needed.
  * @param guest undefined if it was deleted
- * @param volumes the marked volumes with the guest's VMID, newest first
+ * @param volumes the volumes that have the guest's VMID and name the service in their notes, newest first
  */
 export async function ownershipOf(
   context: StorageContext,
@@ -35,8 +41,8 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // A run makes one backup per storage, and none of a deleted guest. Any other volume with that run ID must have copied
-  // notes.
+  // A run makes only one backup per storage, and none of a deleted guest. If another volume has the same run ID in its
+  // notes, someone copied the notes, so do not trust it.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -50,8 +56,8 @@ export async function ownershipOf(
 }
 
 /**
- * Returns the guest configuration to compare backups with. A recorded backup is preferred, because the VMID may now
- * belong to another guest.
+ * Returns the guest configuration that unknown backups are compared with to see whether they are of the same guest. The
+ * configuration in a known backup is preferred over the live one, because the VMID may have been reused.
  */
 async function referenceConfig(
   context: StorageContext,
@@ -70,8 +76,8 @@ async function compareConfigs(
 ): Promise<Ownership> {
   const {state} = context.autopilot
   const [type] = guestSelector(context.service)
-  // The catalog records only the service's own backups, so foreign ones are cached here for as long as the guest's
-  // identity stays the same.
+  // Remember which backups belong to other guests, because the catalog does not record those. This cache is discarded
+  // when the guest's identity changes.
   const key = `foreign volumes ${context.name}`
   const identity = identityOf(type, reference)
   const stored = state.rootId(key) ?? identity

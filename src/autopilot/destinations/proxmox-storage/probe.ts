@@ -10,22 +10,24 @@ import {taskOptions} from '../../hypervisors/proxmox/tasks.js'
 import {findVolume, type StorageContext} from './volumes.js'
 
 /**
- * The date of the nonexistent snapshot that the probe tries to delete. It predates Proxmox Backup Server, so no real
- * backup has it.
+ * The immutability test tries to delete a nonexistent snapshot with this date. The date is older than Proxmox Backup
+ * Server itself, so no real backup has it.
  */
 const PROBE_TIME = '2000-01-01T00:00:00Z'
 /**
- * Matches a refusal for lack of privileges. A wrong password also gives `permission check failed`, but names no
- * privileges.
+ * Matches the error with which Proxmox Backup Server refuses a deletion for lack of privileges. The text `permission
+ * check failed` is not enough, because a wrong password causes it too.
  */
 const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\|Datastore\.Prune/
 const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
 /**
- * Asks a backup server to delete a snapshot that does not exist. It checks the privileges first (`delete_snapshot` in
- * proxmox-backup), and never overwrites a snapshot. A refusal by Proxmox VE proves nothing, because root on a node can read the
- * storage's login. Fails with `not-supported` for other storages.
- * @param stored a backup in the same group, because the privilege to prune applies only to the groups that the login owns
+ * Tests whether a Proxmox Backup Server is immutable by asking it to delete a snapshot that does not exist. The server
+ * checks privileges before existence (see `delete_snapshot` in proxmox-backup). Overwriting needs no test, because the
+ * server never allows it.
+ * Only a refusal by the backup server counts, because root on a Proxmox VE node can bypass the node's own checks. Fails
+ * with `not-supported` for other storage types.
+ * @param stored an existing backup. The test uses its backup group, because users may prune only the groups they own.
  */
 export function probeStorage(context: StorageContext, stored: Receipt): Async<ProbeResult> {
   const {autopilot, pve} = context

@@ -42,7 +42,10 @@ const COMPRESSED = dictionary<Compressor>({
   lzo: {program: 'lzop'},
   zst: {program: 'zstd', compression: 'zstd'},
 })
-/** Limit for the notes of a backup. They become a restic tag, which has to fit on a command line. */
+/**
+ * Length limit for the notes of a backup. When the backup is copied to restic, the notes become a tag, which has to fit
+ * on a command line.
+ */
 const MAX_NOTES_LENGTH = 16_384
 
 /** A stored backup that is being read. */
@@ -53,8 +56,9 @@ interface BackupRead {
 }
 
 /**
- * Verifies a backup by listing it again. The API cannot read archives, so the data is read only by a `full` check of a
- * receipt with a checksum. Damage is a result, not a failure. Fails like `findVolume` and `checksumOfVolume`.
+ * Verifies a backup on a Proxmox storage. Usually this only checks its listing, because the API cannot read archives. A
+ * `full` check also hashes the file over SSH if a checksum was recorded.
+ * Damage is returned as a successful result, not as an error. Fails like `findVolume` and `checksumOfVolume`.
  */
 export function verifyBackup(context: StorageContext, receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
   return safeTry(async function* () {
@@ -72,8 +76,8 @@ export function verifyBackup(context: StorageContext, receipt: Receipt, depth: '
 }
 
 /**
- * Opens a backup. The forms `stream` and `archive` need SSH, and a backup server offers neither. Fails with
- * `check-failed` if the listing contradicts the receipt, and like `findVolume`.
+ * Opens a backup on a Proxmox storage. Reading it as a stream or archive file needs SSH, and is not possible on Proxmox
+ * Backup Server. Fails with `check-failed` if the backup is missing or its listing shows damage, and like `findVolume`.
  */
 export function openBackup(
   context: StorageContext,
@@ -99,8 +103,9 @@ export function openBackup(
 }
 
 /**
- * Fails with `not-supported` if a backup on Proxmox Backup Server would have to be copied as an archive. That server
- * stores chunks, so its guests can only be backed up again to another storage.
+ * Fails with `not-supported` if a backup on Proxmox Backup Server would have to be copied as an archive file. That
+ * server stores chunks instead of archives, so the only way to get a copy is to back up the guest again to another
+ * storage.
  */
 export function checkCopyable(
   context: StorageContext,
@@ -174,7 +179,7 @@ function archiveOf(reading: BackupRead): ArchiveFile | undefined {
   }
 }
 
-/** Streams a backup, and compares its size and checksum with the receipt. */
+/** Streams a backup, and compares its size and checksum with the recorded values. */
 function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<void> {
   const {context, receipt} = reading
   const withChecksum = receipt.checksum !== undefined
@@ -195,7 +200,8 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
       sink(counted(chunks)),
     )
     if (read.isErr()) {
-      // A changed file usually makes the decompression fail before its checksum is known.
+      // A modified archive usually fails to decompress before its checksum is known. Compute the checksum separately to
+      // find out whether that was the cause.
       const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
       const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
       const isChanged = actual !== undefined && actual !== receipt.checksum
@@ -211,7 +217,10 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
   })
 }
 
-/** Restores do not require SSH access, so its absence is only a warning. Any other failure to read the file is an error. */
+/**
+ * Checks a backup's checksum over SSH. If SSH is not available, this returns a warning, because restores do not require
+ * SSH. Any other failure to read the file is an error.
+ */
 function verifyChecksum(reading: BackupRead, volume: Backup): Async<readonly string[]> {
   const {context, receipt} = reading
   const {autopilot} = context
@@ -227,7 +236,10 @@ function verifyChecksum(reading: BackupRead, volume: Backup): Async<readonly str
   })
 }
 
-/** Finds the volume, and fails with `check-failed` if its listing contradicts the receipt. */
+/**
+ * Looks up a backup volume. Fails with `check-failed` if it is missing, has the wrong size, or has failed verification
+ * on the backup server.
+ */
 function intactVolume(reading: BackupRead): Async<Backup> {
   const {context, receipt} = reading
   return safeTry(async function* () {

@@ -28,7 +28,10 @@ import {
   type StorageContext,
 } from './volumes.js'
 
-/** Maximum vzdump attempts. An attempt is repeated if it only waited for someone else's running backup of the guest. */
+/**
+ * How often to try vzdump. Another attempt is needed if someone else was already backing up the guest, so that the
+ * attempt made no backup of its own.
+ */
 const MAX_ATTEMPTS = 3
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
 
@@ -36,12 +39,15 @@ interface Dump {
   readonly guest: Guest
   readonly storage: string
   readonly run: string
-  /** A damaged volume of the same run that could not be deleted. */
+  /** A damaged earlier copy of this backup that could not be deleted. It must not be mistaken for the new one. */
   readonly ignored: string | undefined
   readonly waitOptions: WaitOptions
 }
 
-/** Backs up a guest with vzdump. A copy is a second vzdump whose notes name the run of the original backup. */
+/**
+ * Backs up a guest with vzdump. A copy on another Proxmox storage is made by running vzdump again, with the run ID of
+ * the original backup in its notes.
+ */
 export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, replaces}: UploadOptions): Upload {
   let stored: {readonly volume: MarkedVolume; readonly checksum: string | undefined} | undefined
   return {
@@ -74,8 +80,8 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
 }
 
 /**
- * Fails unless the guest is still the one in the original backup, because a copy on a storage is a new backup of the
- * live guest.
+ * Fails if the guest has been replaced since the original backup. A copy on a Proxmox storage is really a new backup of
+ * the live guest, so it would contain the wrong guest.
  */
 function checkOriginal({pve, service}: StorageContext, guest: Guest, original: string): Async<void> {
   if (parseBackupVolume(original)?.vmid === guest.vmid) return checkNotReplaced(pve, service, guest, original)
@@ -84,7 +90,10 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
   })
 }
 
-/** Deletes the volume that the new one replaces. Returns its ID if it stays because it is protected or the storage is immutable. */
+/**
+ * Deletes a damaged backup volume before it is replaced. Returns its ID if it cannot be deleted because it is protected
+ * or the storage is immutable.
+ */
 function removeDamaged(context: StorageContext, damaged: Receipt | undefined): Async<string | undefined> {
   if (damaged === undefined) return okAsync(undefined)
   if (context.destination.isImmutable) return okAsync(damaged.id)

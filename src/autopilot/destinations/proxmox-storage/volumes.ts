@@ -30,7 +30,7 @@ export interface MarkedVolume extends Backup {
   readonly run: string
 }
 
-/** The size with which a backup server lists a backup that is still being written. */
+/** Proxmox Backup Server reports this size for a backup that is still being written. */
 const INCOMPLETE_SIZE = 1
 
 /** True if Proxmox VE or the backup server may delete backups on a storage by its own rules. */
@@ -45,14 +45,17 @@ function hasOwnRetention({options, type}: StorageDefinition): boolean {
   return rules !== undefined && !parseRetention(String(rules)).map(keepsAll).unwrapOr(false)
 }
 
-/** True if a target is a storage of the cluster, not a folder or repository. */
+/**
+ * True if a service's backups at this destination go to a Proxmox storage, rather than to a folder or restic
+ * repository.
+ */
 export function isProxmoxStorage({destination: {backup, isPrimary}, service}: Target): boolean {
   return isInCluster(service) && (isPrimary === true || backup.storage !== undefined || backup.server !== undefined)
 }
 
 /**
- * Returns the storage of a target. The `storage` of a service applies only to its primary destination. Fails like
- * `backupStorage`.
+ * Returns the Proxmox storage for a service's backups at a destination. The service's own `storage` setting applies
+ * only to the primary destination. Fails like `backupStorage`.
  */
 export function storageOf(
   {destination, reads, service}: Pick<StorageContext, 'destination' | 'reads' | 'service'>,
@@ -62,7 +65,10 @@ export function storageOf(
   return backupStorage(reads, destination.backup, guest)
 }
 
-/** Returns the VMID that identifies the backups on an immutable storage after a break-in. Undefined outside such a recovery. */
+/**
+ * During a recovery after a break-in, returns the VMID that the guest had before. Its backups on an immutable storage
+ * are then found by VMID, because their notes may be forged. Otherwise returns undefined.
+ */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
   return autopilot.installation.cutoff?.guests?.find((guest) => guest.service === service.name)?.vmid
@@ -114,7 +120,7 @@ export function failedVerification({verified, volume}: Backup): Damage | undefin
   return verified === false ? {message: `backup ${volume} failed its verification on the backup server`} : undefined
 }
 
-/** Describes a volume for the catalog, without deciding who it belongs to. */
+/** Converts a backup volume to a listing entry, without checking which guest it belongs to. */
 export async function listedOf(context: StorageContext, volume: MarkedVolume): Promise<Omit<Listed, 'isAuthentic'>> {
   const {run, sizeBytes = 0, time} = volume
   const damage = failedVerification(volume)
@@ -128,8 +134,8 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Identify a backup by its file name and notes, which are the same if two storages mount one share. A second vzdump
-  // has different notes, because the notes of a copy name its storage.
+  // Identify a backup by its file name and notes. Both are the same if two storages mount the same share. A real copy
+  // has different notes, because they name the copy's storage.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A sync job preserves the name and notes of a backup, so only the datastore distinguishes the copy from the
   // original.

@@ -8,15 +8,18 @@ import {checkRemote} from './read-back/remote.js'
 import {creditBudget, isSelected, nextRead, type Selection} from './read-back/slices.js'
 import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type CheckedRepository} from './repair.js'
 
-/** The most data that a listing verifies while the user waits: about two minutes of reading on a hard disk. */
+/**
+ * Listing backups also verifies changed repository files, but only up to this many bytes, because the user is waiting.
+ * This is about two minutes of reading on a hard disk.
+ */
 const MAX_LISTING_BYTES = 2e10
 
-/** The event that triggers reading the changed files of a local repository. */
+/** The reason why the changed files of a local restic repository are being verified. */
 type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
- * Checks the structure of a repository once a day, and reads as many slices of its data as the budget allows. A damaged
- * repository is checked on every call. Fails like `check`.
+ * Runs the daily `restic check`: verifies the repository's structure, and reads the share of its data that is due. A
+ * damaged repository is checked on every call instead of once a day. Fails like `check`.
  * @param today in days since 1970
  */
 export function checkSlices(checked: CheckedRepository, today: number): Async<void> {
@@ -41,7 +44,7 @@ export function checkSlices(checked: CheckedRepository, today: number): Async<vo
   })
 }
 
-/** Returns the share of the repository to read per day. */
+/** Returns the share of the repository's data to verify per day. */
 function shareOf(checked: CheckedRepository): Async<number> {
   const {readBack} = checked.destination.backup
   if (readBack === undefined || 'share' in readBack) return okAsync(dailyShare(readBack, 0))
@@ -75,8 +78,8 @@ export function check(checked: CheckedRepository, data: Selection, isUrgent = fa
 }
 
 /**
- * Reads the files of a local repository whose ctime has changed, and returns the damaged ones. The first scan reads
- * nothing. Fails with `task-failed` after a filesystem error, and like `repair`.
+ * Verifies the files of a local repository whose ctime has changed since the last call, and returns the damaged ones.
+ * The first call only records the current state. Fails with `task-failed` after a filesystem error, and like `repair`.
  */
 export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): Async<readonly StoredFile[]> {
   const {memory, repository} = checked
@@ -99,12 +102,12 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
       return ok([])
     }
 
-    // Do not count snapshot files when checking for deleted files, because every backup replaces one when it is
-    // retagged.
+    // Do not count snapshot files when checking for deleted files. Every backup deletes one, because changing a
+    // snapshot's tags replaces its file.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // Count overwritten files as still present. Their new ctime removes them from the old files, but they were not
-    // deleted.
+    // Count overwritten files as still present. They have a new ctime, so they would otherwise be mistaken for deleted
+    // files.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -114,8 +117,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     else if (mayBeRestored) yield* repair(checked, folder, [])
 
     const newest = files.reduce((latest, {changedAt}) => Math.max(latest, Math.ceil(changedAt)), 0)
-    // Count the files again after a repair, which removes some. The old count would trigger another check at the next
-    // scan.
+    // Count the files again, because a repair may have removed some. With the old count, the next scan would assume
+    // that files were deleted and check the repository again.
     const remaining = (yield* folder.scan()).filter((file) => file.kind !== 'snapshots' && file.changedAt <= newest)
     memory.lastScan = {readUntil: newest, fileCount: remaining.length}
     checked.unread = undefined
@@ -145,7 +148,7 @@ function handleDamaged(
       return ok()
     }
 
-    // A disk that has damaged one file may have damaged others.
+    // Verify all files before repairing, because a disk that has damaged one file may have damaged others.
     yield* repair(checked, folder, yield* folder.findDamaged(yield* folder.scan()))
     memory.damage = 'no'
     return ok()

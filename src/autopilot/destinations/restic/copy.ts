@@ -17,9 +17,9 @@ export interface Copy {
 }
 
 /**
- * Copies a snapshot with `restic copy`, which keeps its signature, and returns the copy. Returns undefined if the
- * payload is not a snapshot, or if one process cannot log in to both repositories. Fails with `config-invalid` if both
- * are the same repository, with `task-failed` if no copy appears, and like `Restic.run`.
+ * Copies a snapshot with `restic copy`, which preserves its signature, and returns the copy. Returns undefined if the
+ * backup is not a restic snapshot, or if the credentials of the two repositories conflict. Fails with `config-invalid`
+ * if both are the same repository, with `task-failed` if no copy appears, and like `Restic.run`.
  */
 export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload): Async<Copy | undefined> {
   return safeTry(async function* () {
@@ -32,8 +32,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
     const existing = yield* repository.recentSnapshots()
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
-    // Remove similar snapshots first: restic would skip the copy because of them, even if they are damaged or planted.
-    // An append-only server refuses the removal, so the copy is verified afterwards.
+    // Remove snapshots that look like the one being copied. Otherwise restic would skip the copy, even if they are
+    // damaged or forged. An append-only server refuses the removal, so the copy is also verified afterwards.
     const similar = existing.filter((other) => isSimilar(other, original))
     await repository.forget(similar.map(({id}) => id))
 
@@ -53,15 +53,18 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
   })
 }
 
-/** True if restic could mistake a snapshot for the copy. restic's comparison also accepts a subset of the tags. */
+/**
+ * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip the copy. restic does so
+ * even if the snapshot has only some of the original's tags.
+ */
 function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRecord): boolean {
   const hasOnlyKnownTags = tags.every((tag) => original.tags?.includes(tag))
   return tree === original.tree && Date.parse(time) === Date.parse(original.time) && hasOnlyKnownTags
 }
 
 /**
- * Returns the environment variables that add a source repository to a restic command. Returns undefined if the two
- * logins need different values for one variable, or if one server would receive the login of the other.
+ * Returns the environment variables that name the source repository for `restic copy`. Returns undefined if the two
+ * repositories need different values for the same variable, or if one server would be sent the other's credentials.
  */
 export function sourceVariables(source: Login, destination: Login): Login | undefined {
   const {RESTIC_PASSWORD: password = '', RESTIC_REPOSITORY: address = '', ...others} = source

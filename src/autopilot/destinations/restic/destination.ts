@@ -34,8 +34,9 @@ import {
 import {beginUpload} from './upload.js'
 
 /**
- * The destination driver for restic, which deduplicates data. restic reads local files directly, and other files from a
- * local mirror. Any other data is stored as one archive per snapshot.
+ * The destination driver for restic, which deduplicates data. restic reads local files directly. Files on other hosts
+ * are first fetched to a local staging folder. Any other data, such as a guest's disk image, is stored as one archive
+ * per snapshot.
  */
 export const resticRepository: DestinationKind = {
   matches: ({destination}) => repositoryAddress(destination.backup) !== undefined,
@@ -47,7 +48,7 @@ export const resticRepository: DestinationKind = {
   },
 }
 
-/** A replica that was looked up by its receipt. */
+/** The result of looking up a recorded backup in the repository: its snapshot, or a description of the damage. */
 type Lookup = {readonly opened: OpenRepository; readonly record: SnapshotRecord} | {readonly damage: Damage}
 
 function resticDestination(target: Target, autopilot: Autopilot, address: string): Destination {
@@ -94,8 +95,9 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
   }
 
   /**
-   * Finds the snapshot of a receipt.
-   * @param listing `recent` saves a restic process, but may not notice that the snapshot was deleted
+   * Finds the restic snapshot of a recorded backup.
+   * @param listing `recent` uses a cached snapshot list to avoid running restic, so it may miss that the snapshot was
+   * deleted
    */
   function lookUp(receipt: Receipt, listing: 'fresh' | 'recent'): Async<Lookup> {
     const {id} = receipt

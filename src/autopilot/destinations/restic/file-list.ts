@@ -36,7 +36,7 @@ const verboseSchema = z.object({action: z.string(), item: z.string()})
  */
 const BATCH_SIZE = 1000
 
-/** The restic types that have another name in tar. */
+/** Maps restic's file types to tar's, where their names differ. */
 const TAR_TYPES = new Map([
   ['dir', 'directory'],
   ['dev', 'block-device'],
@@ -44,9 +44,9 @@ const TAR_TYPES = new Map([
 ])
 
 /**
- * Lists a snapshot, and returns the snapshot itself, which restic prints first. The directories above the snapshot's
- * own paths are included. With `paths`, restic reads only the directories that it needs, and omits those above `paths`.
- * Fails like `Restic.run`.
+ * Runs `restic ls` and calls `onNode` for each entry. Returns the snapshot's own metadata. By default, the parent
+ * directories of the backed-up paths are listed too. With `paths`, only those directories are read, and their parents
+ * are omitted. Fails like `Restic.run`.
  */
 export function listNodes(
   restic: Restic,
@@ -65,7 +65,10 @@ export function listNodes(
   return restic.run(['ls', '--json', ...depth, id, ...paths], {onLine}).map(() => snapshot)
 }
 
-/** Converts a node to the entry that tar would list. tar omits sockets, and the directories above `roots`. */
+/**
+ * Converts a line of `restic ls` to the entry that tar would list. Returns undefined for sockets and for the parent
+ * directories of `roots`, which tar omits.
+ */
 export function entryOf(
   {mtime = '', path: file, size = 0, type}: Node,
   roots: readonly string[],
@@ -88,8 +91,9 @@ export function changedDirectory(line: string): string | undefined {
 }
 
 /**
- * Returns the entries of an earlier snapshot that are still valid, by the topmost unchanged directory that contains them.
- * @param changed includes every directory above a changed one
+ * Returns the file list entries of an earlier snapshot that can be reused because their directory has not changed. They
+ * are grouped by the topmost unchanged directory.
+ * @param changed the changed directories, including all their parents
  */
 export function unchangedSubtrees(
   entries: readonly FileEntry[],
@@ -155,9 +159,9 @@ export function collectFiles(entries: Entries, query?: FileQuery): Async<readonl
 }
 
 /**
- * Keeps the file lists with which the next backup of a service will be compared: that of the newest backup, and those of the held
- * ones. Listing a snapshot takes as long as backing it up, and listing a stream downloads all of it. Each file is named after its
- * snapshot, and has one JSON entry per line.
+ * A disk cache for the file lists that the next backup of a service will be compared with. Without it, listing a
+ * snapshot takes as long as backing it up, and a snapshot stored as one archive must be downloaded entirely. Each cache
+ * file is named after its snapshot, and has one JSON entry per line.
  */
 export class FileListCache {
   readonly #folder: string | undefined

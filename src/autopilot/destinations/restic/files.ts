@@ -59,7 +59,7 @@ type OnFile = (entry: SnapshotEntry, take: Take | undefined) => Promise<void>
 /** Runs restic on one snapshot. */
 interface Commands {
   find(pattern: string, sink: Sink): Async<void>
-  /** Reads a directory as an archive, and a regular file as it is. */
+  /** Runs `restic dump`, which outputs a directory as an archive, and a regular file as its plain contents. */
   dump(sink: Sink, format?: 'zip'): Async<void>
 }
 
@@ -79,9 +79,9 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
 }
 
 /**
- * Reports the files at and below a path. `restic dump` has their contents and their exact names, and `restic find` has
- * everything else. Both walk a snapshot in the same order. Fails with the failure of `commands`, or like `sinkFailure`
- * if the output is malformed or the callback throws.
+ * Calls `onFile` for each file at or below a path in a snapshot. Merges the output of two commands that use the same
+ * order: `restic dump` gives the contents and exact names, and `restic find` gives the other metadata. Fails with the
+ * failure of `commands`, or like `sinkFailure` if the output is malformed or the callback throws.
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
   return safeTry(async function* () {
@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Reports the files that restic lists but leaves out of its archive, up to the given path, and returns the entry
-     * for that path.
+     * Advances the `restic find` list to the given path, and returns its entry. The entries before it are missing from
+     * the `restic dump` archive, so they are passed to `onFile` without contents.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {
@@ -119,8 +119,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
 
     if (path === '/' || first?.type === 'directory') {
       const merged = await commands.dump(merge)
-      // Fall back to zip if tar cannot encode the name of an extended attribute. A zip archive has no attributes, but
-      // verifies the same data.
+      // If restic cannot encode the name of an extended attribute in a tar header, dump as zip instead. Zip has no
+      // extended attributes, and restic still verifies all the data.
       yield* merged.isErr() && merged.error.message.includes('cannot encode header')
         ? commands.dump(drain, 'zip')
         : merged
@@ -177,7 +177,10 @@ function entryOf(json: string): SnapshotEntry | undefined {
   }
 }
 
-/** Converts a time such as `2026-01-31T03:30:00.123456789+01:00` without rounding it. */
+/**
+ * Converts a time such as `2026-01-31T03:30:00.123456789+01:00` to seconds since 1970, as a string that keeps the
+ * nanoseconds.
+ */
 function secondsOf(time: string): string {
   const [fraction = '.0'] = /\.\d+/.exec(time) ?? []
   const seconds = Date.parse(time.replace(fraction, '')) / 1000

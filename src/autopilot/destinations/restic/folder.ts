@@ -34,7 +34,7 @@ export interface ScannedFile extends StoredFile {
 export class RepositoryFolder {
   /**
    * Use `RepositoryFolder.of` to create an instance.
-   * @param root the folder with the marker file
+   * @param root the destination's top folder, which contains the file that identifies its disk
    */
   private constructor(
     readonly root: string,
@@ -70,7 +70,10 @@ export class RepositoryFolder {
     return this.#attempt('read', () => this.within([], (folder) => folder.stat('config')) !== undefined)
   }
 
-  /** False if the disk is full or read-only. Linux remounts a disk read-only after errors, when its backups are needed most. */
+  /**
+   * False if the repository's disk is full or read-only. Restores must still work then, because Linux remounts a
+   * failing disk read-only.
+   */
   isWritable(): boolean {
     try {
       fs.accessSync(this.path, fs.constants.W_OK)
@@ -81,8 +84,8 @@ export class RepositoryFolder {
   }
 
   /**
-   * Reserves disk space for a prune in a filler file. restic cannot delete anything on a full disk, because it first
-   * writes a lock and a new index. Errors are ignored, since a backup may still fit.
+   * Creates a filler file that can be deleted later to make space for a prune. restic cannot prune on a full disk,
+   * because it first has to write a lock and a new index. Errors are ignored, since the backup itself may still fit.
    */
   keepReserve(): void {
     this.#attempt('write to', () => {
@@ -116,7 +119,10 @@ export class RepositoryFolder {
     return this.#attempt('read', () => new Map(this.#filesIn('snapshots').map(({changedAt, id}) => [id, changedAt])))
   }
 
-  /** Reads files from the medium, and returns the damaged ones. Files that another process has pruned are skipped. */
+  /**
+   * Verifies repository files by reading them from the disk, and returns the damaged ones. Files that another process
+   * has pruned are skipped.
+   */
   findDamaged(files: readonly StoredFile[]): Async<StoredFile[]> {
     const findAll = async (): Promise<StoredFile[]> => {
       const damaged: StoredFile[] = []
@@ -175,7 +181,8 @@ export class RepositoryFolder {
       const checksum = await this.#withFile(file, (folder) => sha256Of(folder.read(file.id, {fromMedium: true})))
       return checksum !== undefined && checksum !== file.id
     } catch (error) {
-      // A bad sector is damage too. If the entire disk is gone, the marker check that follows fails.
+      // An I/O error, as from a bad sector, counts as damage. If the entire disk is gone instead, a later check of the
+      // mount detects that.
       if (codeOf(error) === 'EIO' || error instanceof UnexpectedEntry) return true
       if (codeOf(error) === 'ENOENT') return false
       throw error

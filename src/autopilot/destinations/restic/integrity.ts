@@ -14,8 +14,8 @@ import {completeness, type CheckedRepository} from './repair.js'
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
 /**
- * Finds, remembers and repairs damage in a repository. Damage is recorded and then reported by `damageOf`. The methods fail only if a
- * check could not run, except for `prepareWrite`, `readBack` and `confirmStored`.
+ * Finds, records and repairs damage in a restic repository. Most methods fail only if a check could not run, and
+ * callers get the damage from `damageOf`. `prepareWrite`, `readBack` and `confirmStored` also fail if there is damage.
  */
 export class Integrity {
   readonly #checked: CheckedRepository
@@ -60,25 +60,35 @@ export class Integrity {
     return this.#ledger.damagedSnapshots()
   }
 
-  /** Records that a snapshot could not be read. The repair comes later, because it removes packs that a second attempt may use. */
+  /**
+   * Records that a snapshot could not be read. The repository is not repaired yet, because a repair removes pack files
+   * that a second restore attempt may still need.
+   */
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
-    // Finding the damage in a remote repository means downloading all of it. Skip that if known damage already explains
-    // the failure.
+    // Recording new damage makes the next check download the entire remote repository. Avoid that if known damage
+    // already explains why the read failed.
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // On a read-only disk, the list of damaged snapshots cannot be written, so all snapshots stay suspect.
+    // On a read-only disk, the list of damaged snapshots cannot be written. All snapshots then count as possibly
+    // damaged.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
-  /** Reads the files of a local repository that have changed since the last scan. Runs once. */
+  /**
+   * Verifies the files of a local repository that have changed since they were last verified. Runs only once per
+   * instance.
+   */
   scanForListing(): Async<void> {
     return (this.#listing ??= this.#run(() => readChanged(this.#checked, 'listing')))
   }
 
-  /** Reads the packs and indexes that a prune has rewritten. A prune reads old data too, so its failure may have revealed damage. */
+  /**
+   * Waits for a prune, and then verifies the pack and index files that it rewrote. If the prune failed because old data
+   * was unreadable, records that as damage.
+   */
   afterPrune(pruned: Async<void>): Async<void> {
     const {memory, repository} = this.#checked
     const isNewDamage = ({message}: Failure): boolean =>
@@ -117,7 +127,10 @@ export class Integrity {
       .map((damage) => damage ?? this.damageOf()(id))
   }
 
-  /** Checks that the index has all the data of a snapshot. A snapshot recovers if a later backup stores its lost data again. */
+  /**
+   * Checks that the repository still has all the data of a snapshot. A damaged snapshot becomes intact again if a later
+   * backup stores the lost data.
+   */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
     const {memory, repository} = checked
@@ -128,8 +141,8 @@ export class Integrity {
         if (found === 'deleted') return ok(deletedSnapshotDamage(id))
         const damaged = ledger.damagedSnapshots()
         if (found === 'complete') {
-          // Clear a snapshot's damage only after the repair. Until then, the index still lists the data in damaged
-          // packs.
+          // Mark a snapshot as intact again only after the repository was repaired. Before that, the index still lists
+          // data in damaged packs, so the snapshot only looks complete.
           if (memory.damage === 'no' && damaged.delete(id)) ledger.setDamagedSnapshots(damaged)
           return ok(undefined)
         }
@@ -146,8 +159,9 @@ export class Integrity {
   }
 
   /**
-   * Runs the routine check. Fails with `check-failed` if a local repository could not be repaired. A damaged remote one still receives
-   * backups, because a repair may be impossible there for weeks, and most of their files can be restored.
+   * Runs the daily check before a backup. Fails with `check-failed` if a local repository is damaged and could not be
+   * repaired. A damaged remote repository still accepts backups, because its repair may be impossible for weeks, and
+   * most files in the new backups will be restorable.
    */
   prepareWrite(): Async<void> {
     const checked = this.#checked
@@ -163,7 +177,10 @@ export class Integrity {
     )
   }
 
-  /** Reads the data that was never read back. Fails with `check-failed` if that found damage in a local repository. */
+  /**
+   * Verifies newly written data by reading it back. Fails with `check-failed` if that finds damage in a local
+   * repository.
+   */
   readBack(): Async<void> {
     const checked = this.#checked
     return this.#queue.add(() =>
@@ -178,14 +195,15 @@ export class Integrity {
 
   /**
    * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` otherwise.
-   * @param damageCount from the start of the upload. A repair since then may have removed data that the snapshot needs.
+   * @param damageCount the value of `damageCount` when the upload started. If it has changed, a repair may have removed
+   * data that the snapshot needs.
    */
   confirmStored(id: string, damageCount: number): Async<void> {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Skip this check if there is known damage, which would fail it. `requireIntact` reports that damage without
-    // discarding the snapshot.
+    // Skip this check if the remote repository is already known to be damaged, because failing it would discard the new
+    // snapshot. `requireIntact` reports the damage and keeps the snapshot.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -203,14 +221,18 @@ export class Integrity {
     )
   }
 
-  /** Fails with `check-failed` while the repository has unrepaired damage, to which a new snapshot may refer. */
+  /**
+   * Fails with `check-failed` while the repository has unrepaired damage, because a new snapshot may reuse the damaged
+   * data.
+   */
   requireIntact(): Async<void> {
     return this.#checked.memory.damage === 'yes' ? errAsync(unrepaired(this.#checked)) : okAsync()
   }
 
   /**
-   * Checks the structure and reads data once, because restic does not notice damaged packs otherwise. Then reads changed files.
-   * @param depth `full` reads all data; `routine` reads the slices that are due
+   * Runs `restic check` once per instance, reading data as well, because restic does not notice damaged packs
+   * otherwise. Then verifies the repository files that have changed.
+   * @param depth `full` reads all data; `routine` reads only the share that is due today
    */
   #check(depth: 'full' | 'routine'): Async<void> {
     const checked = this.#checked
@@ -221,7 +243,10 @@ export class Integrity {
     return read.andThen(() => this.#run(() => readChanged(checked, 'routine')))
   }
 
-  /** Runs a check. If the repair fails, as on a read-only disk, the recorded damage counts as the result. */
+  /**
+   * Runs a check. If it finds damage that cannot be repaired, as on a read-only disk, the damage is recorded and no
+   * error is returned.
+   */
   #run(work: () => Async<unknown>): Async<void> {
     const {memory, repository} = this.#checked
     return this.#queue

@@ -17,8 +17,8 @@ import {RepositoryFolder} from './folder.js'
 const MAX_PASSWORD_BYTES = 4096
 const PASSWORD_INSIDE = 'homelab.password'
 /**
- * The pack size for remote repositories. Reading a pack back takes one process, which costs as much CPU as uploading 50 MB. restic's
- * default is 16 MiB.
+ * The pack file size for remote repositories, larger than restic's default of 16 MiB. Fewer packs are cheaper to
+ * verify, because each one needs its own restic process, which costs as much CPU as uploading 50 MB.
  */
 const REMOTE_PACK_MIB = 64
 const DEFAULT_PACK_MIB = 16
@@ -29,14 +29,15 @@ const DEFAULT_PACK_MIB = 16
 export const S3_CONNECTION_LIMIT = ['-o', 's3.connections=2']
 
 /**
- * The environment variables that open a repository. They include the address, because any local user can read
- * command-line arguments.
+ * The environment variables with which restic opens a repository. The address is passed this way too, because it may
+ * contain credentials, and any local user can read command-line arguments.
  */
 export type Login = Readonly<Record<string, string>>
 
 /**
- * Returns the login of a destination's repository. A local repository without a configured password gets a generated one, which is
- * stored next to it. Anyone who has the disk can then read the backups, as with plain archives.
+ * Returns the address and credentials of a destination's restic repository. For a local repository without a configured
+ * password, one is generated and stored next to it. Anyone who has the disk can then read the backups, as with plain
+ * archives.
  *
  * Fails with `config-invalid` if the destination has no repository or the password is missing.
  */
@@ -72,7 +73,7 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
 /**
  * Selects only the environment variables that a repository needs, because the shell may also hold unrelated
  * credentials.
- * @param programs asked for the path of rclone's config file, unless a variable names it
+ * @param programs used to ask rclone where its config file is, unless a variable names it
  */
 export async function variablesFromShell(repository: string, shell: Login, programs: Programs): Promise<Login> {
   const variables = withoutOtherStorages(repository, shell)
@@ -89,7 +90,7 @@ export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: siz
   return ((isFromLocal ? undefined : Number(size)) || DEFAULT_PACK_MIB) * 2 ** 20
 }
 
-/** Returns the path of the generated password, for messages. */
+/** Returns the path of the file with a repository's generated password, for use in messages. */
 export function passwordFile(address: string): string {
   const inside = path.join(address, PASSWORD_INSIDE)
   return fs.existsSync(inside) || isMountPoint(address) ? inside : `${address}.password`
@@ -147,10 +148,7 @@ function isMountPoint(folder: string): boolean {
   return own !== undefined && own !== device(path.dirname(folder))
 }
 
-/**
- * Adds default tuning settings to a repository's login, unless the user has set them. They are not needed to open the
- * repository.
- */
+/** Adds the default pack size to the environment variables for a remote repository, unless the user has set one. */
 export function withDefaults(login: Login, address: string): Login {
   return path.isAbsolute(address) ? login : {RESTIC_PACK_SIZE: String(REMOTE_PACK_MIB), ...login}
 }

@@ -4,7 +4,10 @@ import type {AutopilotState} from '../../state/state.js'
 import {parseJson} from './messages.js'
 import {rotationSchema, type Rotation} from './read-back/slices.js'
 
-/** Enough hex digits of an ID to tell the packs of a repository apart. The list for 1 TB then has about 200 kB. */
+/**
+ * How many hex digits of each pack ID are stored. This is enough to tell packs apart, and keeps the list for a 1 TB
+ * repository at about 200 kB.
+ */
 const PACK_DIGITS = 12
 const idsSchema = z.array(z.string())
 const damagedPacksSchema = z.array(z.object({id: z.string(), isForged: z.optional(z.literal(true))}))
@@ -32,8 +35,8 @@ export class CheckHistory {
   ) {}
 
   /**
-   * Whether there is damage that has not been repaired. `yes`: any snapshot may be affected. `located`: the repository's folder
-   * lists the affected snapshots.
+   * Whether the repository has unrepaired damage. `yes`: any snapshot may be affected. `located`: the affected
+   * snapshots are known, and listed in a file in the repository's folder.
    */
   get damage(): 'located' | 'no' | 'yes' {
     const value = this.state.rootId(`${this.key} damaged`)
@@ -66,7 +69,8 @@ export class CheckHistory {
   }
 
   /**
-   * Records specific damaged packs in a remote repository. This requires no complete read, unless earlier damage does.
+   * Records that specific packs in a remote repository are damaged. Unlike `recordDamage`, this does not make the next
+   * check download the entire repository.
    */
   recordDamagedPacks(cause: string, packs: readonly DamagedPack[]): void {
     const isLocated = this.damagedPacks !== undefined
@@ -102,8 +106,8 @@ export class CheckHistory {
   }
 
   /**
-   * Returns the packs that have not been verified since their upload. Packs from before the first listing are left to
-   * the daily slices.
+   * Returns the packs that have not been verified since their upload. Packs that existed before the repository was
+   * first listed are skipped, because the daily partial checks cover them.
    */
   unreadPacks(ids: readonly string[]): string[] {
     const read = this.#read('packs', idsSchema)
@@ -115,7 +119,7 @@ export class CheckHistory {
     this.#write('packs', ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
   }
 
-  /** Clears all records, because the address now has a different repository. */
+  /** Clears the recorded check results. Called when a different repository now exists at the same address. */
   reset(): void {
     this.damage = 'no'
     for (const name of ['damaged snapshots', 'packs', 'rotation']) this.#write(name, null)
@@ -138,7 +142,10 @@ export class CheckHistory {
     this.state.setLastTime(`${this.key} day`, day)
   }
 
-  /** The newest ctime among the files that were read, and the number of packs and indexes at that time. */
+  /**
+   * The state of a local repository at its last verification: the newest ctime of its files, and the number of pack and
+   * index files.
+   */
   get lastScan(): {readonly readUntil: number; readonly fileCount: number} {
     return {
       readUntil: this.state.lastTime(`${this.key} read`) ?? Infinity,

@@ -20,8 +20,8 @@ export const NO_SPACE = /no space left on device|disk quota exceeded/i
 export const LOCKED = /`unlock` command/
 
 /**
- * Matches restic's errors for damaged or missing data. An unexpected EOF counts only after restic's last retry, because
- * a dropped connection causes it too.
+ * Matches restic's errors for damaged or missing data. "unexpected EOF" matches only in restic's final error, not in
+ * its retry messages, because a dropped connection causes it too.
  */
 export const UNREADABLE =
   /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file|file is too short)|(?:ReadFull\(<data\/\w+>\)|StreamPack: ReadFull): unexpected EOF/
@@ -58,7 +58,7 @@ export function shortIdsIn(text: string): Set<string> {
   return new Set(text.match(/\b[\da-f]{8,64}\b/g)?.map((id) => shortId(id)))
 }
 
-/** Returns the abbreviated IDs of the packs in which `restic check` found other data than the index claims. */
+/** Returns the short IDs of the packs whose contents, according to `restic check`, do not match the index. */
 export function forgedPacks(report: string): Set<string | undefined> {
   return new Set([...report.matchAll(FORGED_PACK)].map(([, id]) => id))
 }

@@ -20,7 +20,10 @@ export interface OpenRepository {
   readonly id: string | undefined
 }
 
-/** The placeholder ID of a remote repository between `adopt` and the first backup. It matches any repository. */
+/**
+ * Stored as the expected repository ID after `backup adopt` found no repository at a remote address. It matches any
+ * repository until the first backup creates one.
+ */
 const ANY_REPOSITORY = ''
 
 class Repositories {
@@ -35,7 +38,10 @@ class Repositories {
   }
 }
 
-/** Checks the marker of a local repository. Fails in a way that `isUnreachableFailure` recognizes if its disk is missing. */
+/**
+ * Locates a repository and, if it is local, checks that the expected disk is mounted. If not, fails in a way that
+ * `isUnreachableFailure` recognizes.
+ */
 export function locate(
   autopilot: Autopilot,
   destination: DestinationSettings,
@@ -74,7 +80,10 @@ export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation)
   )
 }
 
-/** Accepts the disk or the remote repository that is at the address now. Fails like `adoptFolder` or `Restic.run`. */
+/**
+ * Accepts the disk or remote repository now found at the address as the replacement for the previous one. Fails like
+ * `adoptFolder` or `Restic.run`.
+ */
 export function adoptRepository(autopilot: Autopilot, destination: DestinationSettings, address: string): Async<void> {
   return safeTry(async function* () {
     const folder = RepositoryFolder.of(destination.backup)
@@ -83,7 +92,7 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     const key = stateKey(address)
     const repository = yield* newRepository(autopilot, {destination, address})
     const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
-    // Adopting the same repository again must not erase its known damage.
+    // If the repository is the same as before, keep its check history, so that known damage is not forgotten.
     if (id === state.rootId(key)) return ok()
     state.setRootId(key, id)
     new CheckHistory(state, key).reset()
@@ -99,7 +108,7 @@ function connect(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepo
     const opened = autopilot.part(Repositories).opened.get(memoryKey(autopilot, site))
     if (opened !== undefined) return ok(opened)
     const repository = yield* newRepository(autopilot, site)
-    // The marker file identifies a local repository, so restic need not be run to get its ID.
+    // A local repository is identified by the ID file in its folder, so there is no need to run restic to get its ID.
     if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
 
     const found = yield* repository.identify()
@@ -134,8 +143,8 @@ function register(
 }
 
 /**
- * Returns the state key for a repository's check results. Rotated disks at one path each get their own key, and the
- * first disk keeps the plain one.
+ * Returns the database key for a repository's check results. If several disks are rotated at one path, the key includes
+ * the disk ID, except for the first disk.
  */
 function memoryKey({state}: Autopilot, {address, local}: RepositoryLocation): string {
   const medium = local?.marker.medium

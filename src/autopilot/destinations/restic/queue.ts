@@ -1,7 +1,7 @@
 import {ResultAsync} from 'neverthrow'
 import type {Async} from '../../catalog/payload.js'
 
-/** Runs work one at a time, in the order of the calls. */
+/** Runs asynchronous tasks one at a time, in the order in which they were added. */
 export class Queue {
   #last: Promise<unknown> = Promise.resolve()
 

@@ -13,7 +13,7 @@ import type {OpenRepository} from './open.js'
 import type {Restic} from './restic.js'
 import {contentsOf, FILES, INDEXED, streamFile, type SnapshotRecord} from './snapshots.js'
 
-/** The payload form for a restic snapshot, with the fields that another repository needs to copy it. */
+/** A restic snapshot, with the details that `restic copy` needs to copy it to another repository. */
 export interface ResticSnapshot extends Snapshot {
   readonly record: SnapshotRecord
   readonly restic: Restic
@@ -26,7 +26,10 @@ export interface SnapshotRead extends OpenRepository {
   readonly onDamage: (damage: Damage) => void
 }
 
-/** Returns the forms in which a snapshot can be read. restic checks every blob against the snapshot's ID. */
+/**
+ * Opens a snapshot for reading as a stream, as individual files, or with `restic copy`. restic verifies all data as it
+ * reads it.
+ */
 export function payloadOf(reading: SnapshotRead): Payload {
   const {record, repository, service} = reading
   const {restic} = repository
@@ -81,8 +84,8 @@ function readerOf(reading: SnapshotRead): SnapshotReader {
 }
 
 /**
- * Passes the output of `restic dump` to a sink.
- * @param path a directory, which is read as an archive, or a regular file, which is read as it is
+ * Passes the output of `restic dump` to `sink`.
+ * @param path a directory, which is output as an archive, or a regular file, which is output as its plain contents
  */
 function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Async<void> {
   const {record, service} = reading
@@ -113,11 +116,12 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // restic's messages for damage vary by version, so blame the replica for any error that does not name the target
-      // folder.
+      // restic's messages for damage vary by version. So suspect the backup for any error that does not mention the
+      // folder being restored to.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
-      // restic 0.14 crashes if the index lacks data that it should restore.
+      // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is
+      // missing.
       const damage =
         failed.kind === 'task-failed' ? await integrity.checkSnapshot(record.id).unwrapOr(undefined) : undefined
       if (damage === undefined) return err(unreadable(failed))

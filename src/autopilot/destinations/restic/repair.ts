@@ -13,11 +13,14 @@ import type {Selection} from './read-back/slices.js'
 import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
-/** The most damaged packs to search the snapshots for. With more, a repair is quicker than the search. */
+/**
+ * With more damaged packs than this, do not search for the snapshots that use them. Repairing the repository is quicker
+ * then.
+ */
 const MAX_SEARCHED_PACKS = 100
 /**
- * Restores Go's default garbage collection for `restic check`, which allocates a lot. That takes a quarter less CPU
- * than the usual `GOGC` here.
+ * Runs `restic check` with Go's default garbage collection instead of the low `GOGC` used for other commands. The check
+ * allocates a lot, so this saves a quarter of its CPU time.
  */
 const CHECK_VARIABLES = {GOGC: '100'}
 const statsSchema = z.object({total_size: z.number()})
@@ -29,7 +32,7 @@ export interface CheckedRepository {
   readonly memory: CheckHistory
   /** The cache for checks. Only a remote repository uses it. */
   readonly cache: CheckCache
-  /** A message about changed files that a listing has not verified yet. */
+  /** The message to show if too many repository files have changed to verify them while listing backups. */
   unread?: string | undefined
   /** True if the latest check of this process found every snapshot complete. */
   isComplete?: boolean
@@ -77,7 +80,7 @@ export function storedBytes({cache, memory, repository}: CheckedRepository): Asy
   const {folder, restic} = repository
   if (folder !== undefined)
     return folder.scan().asyncMap(async (files) => files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0))
-  // restic cannot measure a repository that has lost data.
+  // restic cannot measure a repository that has lost data. In that case, estimate the size from the number of packs.
   const maxBytes = memory.readPackCount * packBytes(restic.login)
   return restic
     .attempt(['stats', '--json', '--mode', 'raw-data', cache.option])
@@ -85,9 +88,8 @@ export function storedBytes({cache, memory, repository}: CheckedRepository): Asy
 }
 
 /**
- * Finds out whether the index has all the data of a snapshot. This reads only the index, the snapshot and its
- * directories. From a remote repository, it downloads those that no check has read yet. Fails like `Restic.run` if
- * restic cannot tell.
+ * Checks whether the repository's index has all the data that a snapshot needs. This reads only the index, the snapshot
+ * and its directories, not the file contents. Fails like `Restic.run` if restic cannot tell.
  */
 export function completeness({cache, repository}: CheckedRepository, id: string): Async<Completeness> {
   return safeTry(async function* () {
@@ -113,7 +115,7 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
     const files = yield* folder.scan()
     const mentioned = shortIdsIn(report)
     const confirmed = yield* folder.findDamaged(files.filter(({id}) => mentioned.has(shortId(id))))
-    // A disk that has damaged one file may have damaged others.
+    // If any file is damaged, verify all files, because the disk may have damaged others too.
     const damaged = confirmed.length === 0 ? [] : yield* folder.findDamaged(files)
     const forged = forgedPacks(report)
     return ok([...damaged, ...files.filter(({id, kind}) => kind === 'data' && forged.has(shortId(id)))])
@@ -121,10 +123,9 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
 }
 
 /**
- * Removes damaged files from a local repository, so that later backups store their data again, and lists the affected
- * snapshots. `restic repair snapshots` is never used: it cuts the lost data out of a snapshot, which could then no
- * longer recover. Fails with `task-failed` for an immutable repository or after a filesystem error, and like
- * `Restic.run`.
+ * Removes damaged files from a local repository, so that later backups store that data again, and records the affected
+ * snapshots. It never runs `restic repair snapshots`, which would remove the lost files from those snapshots for good.
+ * Fails with `task-failed` for an immutable repository or after a filesystem error, and like `Restic.run`.
  */
 export function repair(
   checked: CheckedRepository,
@@ -138,7 +139,8 @@ export function repair(
     yield* folder.setAside(damaged.filter(({kind}) => kind !== 'data'))
     if (packs.length > 0 && (await canSalvage(repository))) {
       if (damaged.some(({kind}) => kind === 'index')) yield* repository.rebuildIndex()
-      // Salvaging fails on a full disk or a bad sector. The packs are then set aside together with their intact data.
+      // Saving the intact data of damaged packs can fail on a full disk or a bad sector. Ignore that: the entire packs
+      // are then moved out of the repository.
       await salvage(repository, packs, folder.damagedPath)
     }
 
@@ -153,7 +155,8 @@ export function canSalvage({restic}: Repository): Promise<boolean> {
 }
 
 /**
- * Stores the intact data of damaged packs again, and deletes these packs. Fails like `Restic.run`.
+ * Runs `restic repair packs`, which saves the intact data of damaged packs and then deletes them. Fails like
+ * `Restic.run`.
  * @param folder receives a copy of each pack
  */
 export function salvage({restic}: Repository, packs: readonly {readonly id: string}[], folder: string): Async<unknown> {
@@ -184,7 +187,8 @@ export function snapshotsUsing(repository: Repository, damaged: readonly StoredF
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // restic takes the contents of a pack from its header. If the index disagrees, the file was overwritten with another pack.
+    // `restic find` reads the list of a pack's contents from the pack itself. If the index places that data in other
+    // packs, the file was overwritten with another pack, and the result cannot be trusted.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

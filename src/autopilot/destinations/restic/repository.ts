@@ -36,12 +36,12 @@ export interface RepositoryLocation {
 /** A restic repository, shared by all services of one `Autopilot` instance. */
 export class Repository {
   readonly restic: Restic
-  /** The address without its login. */
+  /** The repository's address without credentials, for display. */
   readonly name: string
   readonly folder: RepositoryFolder | undefined
   #canLock: Promise<boolean> | undefined
   #snapshots: readonly SnapshotRecord[] | undefined
-  /** The files of a local repository that `#snapshots` describes. */
+  /** The snapshot files of a local repository when `#snapshots` was cached, with their ctimes. */
   #files = new Map<string, number>()
   readonly #batches = new WeakSet<object>()
   readonly #listings = new Queue()
@@ -85,15 +85,18 @@ export class Repository {
     return this.site.local?.marker.check() ?? ok()
   }
 
-  /** Skips the test for a read-only login. Use it before writing, which fails for such a login anyway. */
+  /**
+   * Skips the test for whether the credentials are read-only. Call it before writing, because a write fails with
+   * read-only credentials anyway.
+   */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
   }
 
   /**
-   * Lists all snapshots. This takes no lock, so it works on a read-only disk. A local repository needs no process unless it has
-   * snapshot files that were not listed yet.
-   * @param batch a remote repository is asked only once for each batch
+   * Lists all snapshots. This takes no lock, so it works on a read-only disk. For a local repository, the cached list
+   * is used unless snapshot files were added or changed.
+   * @param batch a remote repository is queried only once for each batch
    */
   snapshots(batch?: object): Async<readonly SnapshotRecord[]> {
     const list = (files: SnapshotFiles | undefined): Async<readonly SnapshotRecord[]> => {
@@ -125,20 +128,22 @@ export class Repository {
   }
 
   /**
-   * Replaces the tags of a snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared. The caller must
-   * record the signature with the ID, because someone who can write to a local repository may have substituted the new file.
+   * Replaces the tags of a snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
+   * The new snapshot file is not read, and anyone who can write to a local repository could have swapped it. The caller
+   * must therefore record the expected signature together with the ID.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // Note the existing snapshots first: a damaged snapshot that the new one replaces has the same contents, time
-        // and tags.
+        // Record which snapshots exist before retagging. Otherwise the new snapshot could be confused with a damaged
+        // older copy that has the same contents, time and tags.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
 
-        // Before 0.18, restic does not print the new ID. It holds an exclusive lock, so the newest file is the one it wrote.
+        // Before 0.18, `restic tag` does not print the new snapshot ID. It holds an exclusive lock, so the newest
+        // snapshot file must be the one it wrote.
         const files = yield* this.#snapshotFiles()
         const id = files?.has(record.id) === false ? newestFile(files) : undefined
         if (id !== undefined && filesBefore?.has(record.id) === true && !filesBefore.has(id)) {
@@ -152,7 +157,10 @@ export class Repository {
     )
   }
 
-  /** Returns the previous listing if it contains these IDs, which saves a process. Its snapshots may have been deleted since. */
+  /**
+   * Returns the cached snapshot list if it contains these IDs, and otherwise runs restic. The cached list may include
+   * snapshots that have since been deleted.
+   */
   recentSnapshots(ids: readonly string[] = []): Async<readonly SnapshotRecord[]> {
     const recent = this.#snapshots
     const isUsable = recent !== undefined && ids.every((id) => recent.some((snapshot) => snapshot.id === id))
@@ -189,8 +197,8 @@ export class Repository {
   }
 
   /**
-   * Returns the failure for a known remote repository that is missing or replaced. Its disk may not be mounted on the
-   * server.
+   * Builds the error for a remote repository that was used before and is now missing or replaced. A likely cause is
+   * that its disk is not mounted on the server.
    */
   gone(found: 'another one' | 'none'): Failure {
     return failure('refused', `the repository of earlier backups is gone: there is ${found} now`, {
@@ -220,8 +228,8 @@ export class Repository {
     const failed = {...original, message}
     if (failed.kind !== 'task-failed') return failed
     if ((WRITING_COMMANDS.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
-      // Call the backup folder full only if restic's message names it. The full disk may instead hold restic's cache or
-      // temporary files.
+      // Report the backup folder as full only if restic's message names it. The full disk may instead be the one with
+      // restic's cache or temporary files.
       const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)
       return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
     }

@@ -27,8 +27,8 @@ const MAX_STDERR_LENGTH = 2 ** 23
  */
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
 /**
- * Patterns for the cause of an error, by restic command. These commands continue with other files or print a stack
- * trace, so their last lines do not show it.
+ * Patterns that find the real cause of a failure in the output of each restic command. The last lines do not show it,
+ * because these commands continue with other files or print a stack trace.
  */
 const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['backup', NO_SPACE],
@@ -54,8 +54,8 @@ const DELETING_COMMANDS: ReadonlySet<string | undefined> = new Set([
   'tag',
 ])
 /**
- * Matches repositories for which restic hands the terminal to ssh or rclone. Those programs would swallow Ctrl-C, and
- * wait at a password prompt.
+ * Matches repositories that restic accesses through ssh or rclone. restic must run without a terminal for these,
+ * because those programs would swallow Ctrl-C or wait at a password prompt.
  */
 const TAKES_TERMINAL = /^(?:rclone|sftp):/
 
@@ -86,7 +86,7 @@ export interface ResticContext {
   readonly clock: Clock
   /** If true, commands that delete are refused, and incomplete input never becomes a snapshot. */
   readonly isImmutable: boolean
-  /** False if restic could not write a lock. */
+  /** False if restic cannot create a lock file, for example on a read-only disk. */
   canLock(): Promise<boolean>
   /** Replaces a failure of restic with a more precise one, such as a disconnected disk. */
   explain(failed: Failure, command: string | undefined): Failure
@@ -136,7 +136,10 @@ export class Restic {
     return new ResultAsync(this.#retryWhileLocked(args, options, execute))
   }
 
-  /** Passes the output of a command to `sink`. This bypasses the queue, because the receiver may be slow. */
+  /**
+   * Streams the output of a restic command to `sink`. It runs outside the command queue, so that a slow consumer does
+   * not block other commands.
+   */
   pipe(args: readonly string[], sink: Sink): Async<Outcome> {
     const execute = (program: Program): Async<Outcome> =>
       ResultAsync.fromSafePromise(pipeOutput(this.context.programs, program, sink))
@@ -215,8 +218,8 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
   }
 
-  // Start the sink only once the first bytes arrive, so that the command can still be retried if the repository is
-  // locked.
+  // Start the consumer of the output only once the first bytes arrive, so that the command can still be retried if the
+  // repository is locked.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
   async function* chunks(): AsyncGenerator<Uint8Array> {

@@ -27,8 +27,8 @@ export const snapshotSchema = z.object({
 export type SnapshotRecord = z.infer<typeof snapshotSchema>
 
 /**
- * The tag that marks a snapshot as a complete backup. It is needed because restic also saves a snapshot if its source
- * failed halfway.
+ * The tag that marks a snapshot as a complete backup. It is needed because restic saves a snapshot even if its input
+ * was cut off halfway.
  */
 export const COMPLETE = 'homelab'
 export const UNFINISHED = 'homelab-unfinished'
@@ -39,15 +39,23 @@ export interface Contents {
   readonly isOpaque?: true
 }
 export const FILES = 'files'
-/** The format of a snapshot that has individual files from a mirror, with their exact metadata in an index file. */
+/**
+ * The format name for a snapshot of files fetched from another host. The files are stored individually, and their exact
+ * metadata is in an index file.
+ */
 export const INDEXED = 'indexed'
-/** Marks an unfinished snapshot from which an interrupted backup of a mirror can continue. */
+/** The tag of an intermediate snapshot from which an interrupted backup of remote files can resume. */
 export const CHECKPOINT = 'homelab-checkpoint'
 
 const SIGNATURE = 'signature'
-/** Marks a snapshot that was signed before its tree was known. The value is random, so that no two uploads share a signature. */
+/**
+ * The tag of a snapshot that was signed before its contents were uploaded. Its value is random, so that no two uploads
+ * have the same signature.
+ */
 const PRESIGNED = 'presigned'
-/** Limits the unpacked size of a tag, because anyone with the password can write one. */
+/**
+ * Limits the decompressed size of a snapshot tag, because anyone with the repository password could write a huge one.
+ */
 const MAX_VALUE_BYTES = 2 ** 22
 /**
  * Limits the length of tags, which are passed as arguments. Linux allows 128 KiB per argument, and usually 2 MiB for
@@ -56,7 +64,10 @@ const MAX_VALUE_BYTES = 2 ** 22
 const MAX_TAG_LENGTH = 2 ** 16
 const MAX_SUMMARY_TAGS = 8
 
-/** Returns the name of the only file in a snapshot of a stream, whatever its format is. */
+/**
+ * Returns the file name under which an archive is stored in a snapshot. It ends in `.tar` even for other archive
+ * formats.
+ */
 export function streamFile(service: string): string {
   return `/${service}.tar`
 }
@@ -129,7 +140,10 @@ export function contentsOf(snapshot: SnapshotRecord, service: string): Contents 
   return {format: /\.vma(?:\.\w+)?$/.test(volume) ? 'vma' : 'tar', isOpaque: true}
 }
 
-/** Adds a signature to the tags. restic alone cannot tell who wrote a snapshot, and its password may be next to the repository. */
+/**
+ * Adds a signature to a snapshot's tags, to prove that this installation made it. restic's encryption does not prove
+ * that, because the password may be stored next to the repository.
+ */
 export function withSignature(snapshot: SnapshotRecord, tags: readonly string[], key?: SigningKey): readonly string[] {
   return key === undefined ? tags : [...tags, `${SIGNATURE}=${key.sign(manifestOf(snapshot, tags))}`]
 }
@@ -144,8 +158,9 @@ export function signedInAdvance(
 }
 
 /**
- * True if a presigned snapshot has the same signature as a snapshot with other contents. Someone with the password has
- * then reused the signature, and could not delete the original from the immutable repository.
+ * True if a snapshot's signature also appears on a snapshot with different contents. A signature made before the upload
+ * does not cover the contents, so someone with the password can reuse it. The reuse is detectable, because the original
+ * cannot be deleted from an immutable repository.
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
@@ -157,8 +172,8 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // Distrust a derived snapshot: `restic repair snapshots` and `restic rewrite` remove data but keep the tags, so a
-  // signature from before the upload would still verify.
+  // Do not trust a snapshot that restic derived from another one. `restic repair snapshots` and `restic rewrite` remove
+  // data but keep the tags, so a signature that does not cover the contents would still be valid.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
@@ -166,7 +181,7 @@ export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): 
 
 /**
  * True if a snapshot differs from the one that this installation stored.
- * @param known the receipt that the catalog has for its ID
+ * @param known the metadata that was recorded for this snapshot ID
  */
 export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined, known: Receipt | undefined): boolean {
   const isSubstitute = known?.signature !== undefined && known.signature !== tagValue(snapshot, SIGNATURE)
@@ -193,13 +208,16 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
 
 function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
   if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
-  // Snapshots from old versions of homelab have no summary, only their components. The oldest ones have only their
-  // paths.
+  // Snapshots from old versions of homelab have no `summary` tag, only a `parts` tag that lists what they contain. The
+  // oldest have neither, so use their paths.
   const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
   return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
 }
 
-/** Shortens a summary until it fits on a command line. Findings carry holds, so they are cut last. */
+/**
+ * Encodes a backup's summary as tags, shortening it until it fits on a command line. Findings are cut last, because
+ * they record which backups must be kept from deletion.
+ */
 function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
   let summary: Summary = defined({baselines, components, findings, warnings})
   for (const field of ['warnings', 'components', 'baselines', 'findings'] as const) {
@@ -217,7 +235,10 @@ function fits(summary: Summary): boolean {
   return isReadable && packedTags('summary', summary).length <= MAX_SUMMARY_TAGS
 }
 
-/** Builds plain-text tags. restic splits tags at commas, so a comma in a value could inject another tag. */
+/**
+ * Builds `name=value` tags. Commas in values are replaced, because restic splits tags at commas, so a value could
+ * inject another tag.
+ */
 function plainTags(values: Readonly<Record<string, boolean | number | string | undefined>>): string[] {
   return Object.entries(defined(values)).map(([name, value]) => `${name}=${String(value).replaceAll(/[,\0]/g, '_')}`)
 }

@@ -51,8 +51,8 @@ export function beginUpload(
     const service = target.service.name
     repository.assumeWritable()
     repository.folder?.keepReserve()
-    // Rebuild the index, or restic would upload the unindexed packs of an interrupted copy again. An append-only server
-    // refuses this step and the cleanup after it, which does no harm.
+    // When resuming a copy, rebuild the index, so that restic does not upload the already transferred packs again. An
+    // append-only server refuses this and the following cleanup, which does no harm.
     if (options.isResumed && options.original !== undefined) await repository.rebuildIndex()
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
@@ -129,8 +129,8 @@ function upload(
     const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
       const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
-      // Keep using the mirror for a service that already has one, because switching to direct reads makes restic read
-      // all files again.
+      // If the service was backed up through the staging folder before, keep doing so. Switching to direct reads would
+      // make restic read all files again.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
@@ -153,7 +153,8 @@ function upload(
       if (stored === undefined) return fail('unexpected', `nothing was written for ${service}`)
       const {draft} = stored
       yield* integrity.readBack()
-      // Check a snapshot that was already present: restic skips such a copy without checking that its data is complete.
+      // If the destination already had the snapshot, check it now, because `restic copy` skipped it without checking
+      // that its data is complete.
       const damage = stored.wasPresent ? yield* integrity.checkSnapshot(stored.record.id) : undefined
       if (damage !== undefined) return fail('check-failed', damage.message)
 
@@ -193,7 +194,8 @@ function upload(
   }
 
   /**
-   * Cleans up after an upload. The new replica is already complete, so failures are left for the next check to report.
+   * Cleans up after an upload. Errors are ignored, because the new backup is already complete and the next check will
+   * report any problem.
    */
   async function tidyUp(record: SnapshotRecord): Promise<void> {
     const snapshots = await repository.recentSnapshots().unwrapOr([])

@@ -38,11 +38,14 @@ const summarySchema = z.object({
  * itself.
  */
 const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
-/** The most directories to pass to `restic ls`, which slows down because it compares every entry with each of them. */
+/**
+ * With more changed directories than this, list the whole snapshot instead. `restic ls` slows down with many directory
+ * arguments, because it compares every entry with each of them.
+ */
 const MAX_LISTED_DIRECTORIES = 100
 /**
- * Restores Go's default garbage collection while restic walks many small files. A low `GOGC` would cost a third more
- * CPU.
+ * Runs restic with Go's default garbage collection when it backs up many small files. The low `GOGC` used for other
+ * commands would cost a third more CPU.
  */
 export const TREE_WALK_OPTIONS: RunOptions = {variables: {GOGC: '100'}}
 
@@ -84,8 +87,8 @@ interface BackupOutcome extends Outcome {
 /**
  * Backs up local files by letting restic read them directly. As with tar, files that are deleted during the backup only
  * cause a warning. Fails with `not-found` if a path is missing, and like `Restic.run`.
- * @param parent ID of a snapshot with a valid signature. restic copies unchanged files from its parent without reading
- * them, and would otherwise choose the newest snapshot, which anyone with the password can plant.
+ * @param parent ID of a signed snapshot to base the backup on. It must be trusted, because restic takes unchanged files
+ * from it without reading them. By default, restic would use the newest snapshot, which could be forged.
  */
 export function writeTree(writing: WriteContext, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
@@ -97,7 +100,8 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
     let outcome = yield* backUp(writing, [...base, ...selection], options)
-    // restic also reports an incomplete backup if the parent has lost data.
+    // restic also reports an incomplete backup if the parent snapshot has lost data. In that case, repeat the backup
+    // without a parent.
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
@@ -144,8 +148,8 @@ export function writeStream(writing: WriteContext, stream: Stream): Async<Draft>
       feed,
     })
     if (transfer === undefined) return fail('unexpected', 'restic backup did not start')
-    // If restic exited early, report its error instead of the broken pipe. Otherwise, the failure of the source is the
-    // cause.
+    // If restic exited early, report its error instead of the resulting broken pipe. Otherwise, report any error from
+    // reading the data first.
     if (transfer.isCutOff && outcome.failure !== undefined) return err(outcome.failure)
     const warnings = yield* transfer.result
     if (transfer.defect !== undefined)
@@ -231,8 +235,8 @@ function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
 }
 
 /**
- * Lists the files of a new snapshot. With the list of its parent, restic has to list only the directories that have changed.
- * Listing 100,000 files takes about as long as finding out that they have not changed.
+ * Lists the files of a new snapshot. If the parent snapshot's list is cached, restic only has to list the changed
+ * directories. A full listing would take about as long as the incremental backup itself.
  */
 function listSnapshot(
   writing: WriteContext,
@@ -267,10 +271,9 @@ function listSnapshot(
 }
 
 /**
- * Loads the new snapshot. restic 0.14 reports only 8 digits of its ID, so this runs at once: given time, someone with
- * the password could replace the snapshot with another one whose ID starts with the same digits. All later steps use
- * the full ID. Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has
- * disappeared.
+ * Loads the snapshot that restic has just created, to get its full ID. Call it immediately: restic 0.14 reports only 8
+ * digits, and given time, someone with the password could substitute a snapshot whose ID starts the same.
+ * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has disappeared.
  */
 export function loadSnapshot(
   {repository, uncommitted}: WriteContext,

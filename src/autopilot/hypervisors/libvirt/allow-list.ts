@@ -9,13 +9,13 @@ const FIRMWARE_FOLDERS = ['/usr/share', '/usr/lib', '/nix/store', '/run/libvirt/
 /** Matches the allowed sources of a random number generator. The built-in generator has no path. */
 const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
 
-/** The host resources that a new guest may use. None of these values come from the backup. */
+/** The host resources that a restored VM may use. They are trusted, because none of them comes from the backup. */
 export interface AllowedResources {
   /** The folder with the files of the guest. */
   readonly folder: string
   /** The firmware files of the original, which may be outside of the usual folders. */
   readonly firmware: readonly string[]
-  /** True for a test guest, which gets neither network interfaces nor a display. */
+  /** True for a temporary VM in a restore test, which gets neither network interfaces nor a display. */
   readonly isIsolated: boolean
 }
 
@@ -52,7 +52,7 @@ function rules(prefix: string, rule: Rule, names: string): [string, Rule][] {
   return names.split(' ').map((name) => [prefix + name, rule])
 }
 
-/** The elements of a definition that give a guest no access to its host, by their path. */
+/** The allow list of libvirt XML elements, by path. None of them gives the VM access to its host. */
 const RULES = new Map<string, Rule>([
   ...rules('', 'contents', 'name uuid genid title description metadata memory currentMemory maxMemory vcpu cpu'),
   ...rules('', 'contents', 'features clock pm on_poweroff on_reboot on_crash'),
@@ -111,10 +111,10 @@ const RULES = new Map<string, Rule>([
   ['devices/graphics/listen', (listen) => attribute(listen, 'address') === '127.0.0.1'],
 ])
 
-/** Matches the child elements that every device may have, because they describe only the guest's side. */
+/** Matches the XML child elements that are allowed in every device, because they affect only what the VM sees. */
 const DEVICE_DETAIL = /^devices\/[^/]+\/(?:address|alias|boot)$/
 
-/** Returns the outermost elements of a definition that are not known to be harmless. */
+/** Checks a VM's XML definition against the allow list, and returns the outermost elements that are not allowed. */
 export function forbiddenElements(parent: Element, allowance: AllowedResources, parentPath = ''): Element[] {
   return childrenOf(parent).flatMap((element) => {
     // The images of a backing chain are nested in each other, and all have the same rules.

@@ -22,7 +22,7 @@ export interface ArchivedFile {
   readonly qcow2: Qcow2Header | undefined
 }
 
-/** An image in a backup whose header refers to no file, except for the next image of its chain. */
+/** A disk image in a backup that has been checked: its header refers to no file except its expected backing image. */
 export interface ArchivedImage extends ArchivedFile {
   readonly format: 'qcow2' | 'raw'
 }
@@ -36,7 +36,7 @@ export class DomainArchive {
   #definition: string | undefined
 
   /**
-   * Passes an archive on, and records its contents. Throws if it is malformed.
+   * Streams a tar archive through, and records which files it contains. Throws if it is malformed.
    * @param convert returns the entry to write instead, or undefined to skip it
    */
   async *through(bytes: Chunks, convert: (entry: TarEntry, number: number) => TarEntry | undefined): Chunks {
@@ -77,11 +77,14 @@ export class DomainArchive {
     return resolved
   }
 
-  /** Returns the images of a disk, top first. Fails with `refused` or `not-supported` unless all of their data is in the archive. */
+  /**
+   * Returns a disk's image followed by its backing images. Fails with `refused` or `not-supported` unless all of their
+   * data is in the archive.
+   */
   chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
     const chain: ArchivedImage[] = []
     const pending = [...images]
-    // Adding backing images during the iteration is intended: the loop then visits them too.
+    // The loop appends backing images to `pending` on purpose, so that it visits them too.
     for (const image of pending) {
       const found = this.#image(image)
       if (found.isErr()) return err(found.error)
@@ -110,7 +113,7 @@ export class DomainArchive {
   }
 }
 
-/** Returns the failure for a backup whose structure the autopilot would never have produced. */
+/** Returns the failure for a backup with an unexpected structure, which suggests that it was tampered with. */
 export function unusable(reason: string): Failure {
   return failure('refused', `cannot restore the backup: ${reason}`, {
     hint: 'The backup may have been tampered with. To inspect it, restore it with --to DIR',

@@ -20,8 +20,8 @@ export const SAVE_DEFINITION =
 interface Inventory {
   readonly uuid: string
   /**
-   * The files to back up. The definition comes first, then the UEFI variables and the TPM state, because those are not
-   * frozen.
+   * The files of a libvirt VM, in backup order. The definition, UEFI variables and TPM state come before the disks,
+   * because the disk snapshot does not freeze them.
    */
   readonly paths: readonly string[]
   readonly leftOut: readonly LeftOut[]
@@ -85,7 +85,10 @@ export const domainFiles: ServiceFiles = {
   thaw: async (service, programs) => thaw(domainOf(service, programs)),
 }
 
-/** Returns the capturer of a domain. Everything that its files do not cover is reported as an excluded component. */
+/**
+ * Returns the backup implementation for a libvirt VM. Anything that is not stored in the VM's files is reported as
+ * excluded from the backup.
+ */
 export function domainCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
   const domain = domainOf(service, autopilot.programs)
   return {
@@ -109,12 +112,12 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
   const saved = files.flatMap((component): Component[] => {
     if (component.name === definition) return [{...component, identity: inventory.uuid}]
     if (!isOverlay(component.name)) return [component]
-    // The overlay of an update may disappear without a finding, because it is merged after a few days without losing
-    // data.
+    // Do not alert when the qcow2 overlay from an update disappears. It is merged into the disk after a few days, so no
+    // data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Older versions of homelab recorded neither the UUID nor host devices. After an upgrade, do not report such devices
-  // as newly excluded.
+  // Older versions of homelab recorded neither a VM's UUID nor its host devices. After an upgrade, do not report those
+  // devices as newly excluded from the backup.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

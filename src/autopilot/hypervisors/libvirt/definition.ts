@@ -6,7 +6,10 @@ import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
 // Reads and edits the XML of a domain (https://libvirt.org/formatdomain.html).
 
 export const CONFIG_FOLDER = '/etc/libvirt/qemu'
-/** Where swtpm's state is stored, in a subfolder per UUID. The first one exists only on Unraid, whose /var/lib is in memory. */
+/**
+ * The folders in which the TPM emulator swtpm stores its state, with a subfolder per VM UUID. The first folder is
+ * specific to Unraid, which keeps /var/lib in memory.
+ */
 export const TPM_FOLDERS = [`${CONFIG_FOLDER}/swtpm/tpm-states`, '/var/lib/libvirt/swtpm'] as const
 /** Unraid's share for VMs, with one folder per VM. */
 export const UNRAID_DOMAINS = '/mnt/user/domains'
@@ -25,12 +28,15 @@ export interface Disk {
   readonly target: string
   /** The image that is written to, followed by its backing images. Empty if the disk is not a file. */
   readonly images: readonly Image[]
-  /** True if the header of the last image may name further backing images. */
+  /**
+   * True if libvirt's list of images may be incomplete, because the last image can name another backing file in its own
+   * header.
+   */
   readonly isOpenEnded: boolean
   readonly isReadOnly: boolean
 }
 
-/** A component that is not in the backup. */
+/** A disk, device or shared folder of the VM that is not in the backup. */
 export interface LeftOut extends Component {
   readonly leftOut: string
   /** Set for hardware and folders of the host, which are not data of the VM. */
@@ -68,15 +74,18 @@ function readDisk(element: Element): Disk {
   return {
     element,
     target: attribute(find(element, 'target'), 'dev') ?? '',
-    // Omit all images of a chain that continues on a block device or a server, because they are useless without that
-    // base.
+    // If a disk's base image is on a block device or a server, skip the images on top of it too. They are useless
+    // without the base.
     images: find(layer, 'source') === undefined ? images : [],
     isOpenEnded: layer === undefined,
     isReadOnly: find(element, 'readonly') !== undefined,
   }
 }
 
-/** Makes a disk use a complete chain of images, so that libvirt ignores the backing files in their headers. */
+/**
+ * Writes the full backing chain into a disk's XML element. libvirt then ignores the backing files named in the image
+ * headers.
+ */
 export function setImages(disk: Element, images: readonly Image[]): void {
   const driver = find(disk, 'driver') ?? append(disk, 'driver', {name: 'qemu'})
   removeAll(disk, 'backingStore')
@@ -129,7 +138,7 @@ export function isEncrypted({element}: Disk): boolean {
   return element.getElementsByTagName('encryption').length > 0
 }
 
-/** Returns everything that the domain uses, and that a backup of its files cannot contain. */
+/** Returns the VM's resources that a file backup cannot contain, such as block devices and passed-through hardware. */
 export function leftOutOf(domain: Element): LeftOut[] {
   const disks = disksOf(domain).flatMap((disk) => leftOutOfDisk(disk))
   const tpms = findAll(domain, 'devices/tpm/backend').flatMap((backend) => leftOutOfTpm(backend))

@@ -27,9 +27,9 @@ const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
 
 /**
- * Returns the restorer that writes the files of a domain to a folder, or over the originals. The definition is restored
- * like any other file and then passed to libvirt. The current definition is first saved to the same path, so that
- * `--undo` brings it back.
+ * Returns the restorer that writes a libvirt VM's files to a folder, or over the originals. The XML definition is
+ * restored as a file and then loaded into libvirt. Before that, the current definition is saved to the same path, so
+ * that `--undo` can bring it back.
  */
 export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   const domain = domainOf(service, autopilot.programs)
@@ -38,7 +38,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
   function restorerFor(archive: DomainArchive | undefined, isUndo = false): Restorer {
     const files: ServiceFiles = {
       ...domainFiles,
-      // `archive` is set by now, because a restore asks for the folders only after it has read the whole backup once.
+      // `archive` is always set when this callback runs, because the restore has read the whole backup by then.
       restorable: async () => restorablePaths(service, domain, archive ?? new DomainArchive()),
       foreignHint: ({name}) =>
         `If the disks of the VM belong there, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
@@ -46,8 +46,8 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
           yield* checkOff(service, domain)
-          // Do not overwrite the definition file during an undo: an interrupted undo may already have put the earlier
-          // definition there.
+          // Do not overwrite the VM's definition file during `--undo`. An interrupted undo may already have put the
+          // pre-restore definition there.
           if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
           return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
         }),
@@ -119,15 +119,18 @@ function imagesOf(definition: Element | undefined): string[] {
 }
 
 /**
- * Returns the disk images that a domain writes to. The image below an overlay of the autopilot counts too, because the
- * overlay is merged into it later.
+ * Returns the disk images that a VM writes to. If the autopilot has added a temporary qcow2 overlay, the image below it
+ * counts too, because the overlay is merged into it later.
  */
 function writtenImages(definition: Element): string[] {
   const writable = disksOf(definition).filter(({isReadOnly}) => !isReadOnly)
   return writable.flatMap(({images}) => images.find(({path}) => !isOverlay(path))?.path ?? [])
 }
 
-/** Returns where the files of a backup may be written. Fails with `refused` if libvirt would reject its definition afterwards. */
+/**
+ * Returns the paths that a restore of this VM may write to. Fails with `refused` if libvirt would reject the restored
+ * definition.
+ */
 function restorablePaths(service: ServiceSettings, domain: Domain, archive: DomainArchive): Async<string[]> {
   const {host} = domain
   const stored = [...archive.paths]
@@ -137,7 +140,8 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // The share is missing while the array is stopped. It may be a symbolic link, which a restore follows only above its folders.
+    // Unraid's VM share is missing while the array is stopped. Allow the VM's folder rather than the share itself: the
+    // share may be a symbolic link, and a restore follows links only in the parents of an allowed folder.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -156,8 +160,9 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
 }
 
 /**
- * Fails with `refused` if a restore would overwrite another domain. A renamed domain looks like a deleted one, but may be running.
- * @param own the present files of the domain, which it may share with others
+ * Fails with `refused` if a restore would overwrite the files of another libvirt VM. This also protects a VM that was
+ * renamed, which looks deleted but may be running.
+ * @param own the current files of the VM to restore, which it may share with others
  */
 function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
   return safeTry(async function* () {

@@ -29,7 +29,7 @@ export interface FirmwareState {
   readonly tpm: string | undefined
 }
 
-/** Returns all images of a disk, top first. Fails with `task-failed` if one of them is missing. */
+/** Returns a disk's image followed by its backing images. Fails with `task-failed` if one of them is missing. */
 export function chainOf(host: LibvirtHost, {images, isOpenEnded}: Disk): Async<HostImage[]> {
   return safeTry(async function* () {
     const chain: HostImage[] = []
@@ -43,8 +43,8 @@ export function chainOf(host: LibvirtHost, {images, isOpenEnded}: Disk): Async<H
 }
 
 /**
- * Inspects a disk image with its declared format. The format is never probed, because a guest could write a qcow2
- * header to its raw disk that names any file of the host.
+ * Inspects a disk image, using the format from the VM's definition. The format is never auto-detected, because a guest
+ * could write a fake qcow2 header to its raw disk that points to any file of the host.
  */
 function inspect(host: LibvirtHost, {format, path}: Image, withBacking: boolean): Async<HostImage[]> {
   const args = ['-f', format, ...(withBacking ? ['--backing-chain'] : []), path]

@@ -7,7 +7,10 @@ import {chainOf} from './inventory.js'
 import {rollbackLimitation} from './snapshots.js'
 import type {Domain} from './virsh.js'
 
-/** Returns what the autopilot cannot do with a domain as it is defined now. Fails with `task-failed` if it does not exist. */
+/**
+ * Returns the autopilot features that will not work for a libvirt VM with its current definition. Fails with
+ * `task-failed` if the VM does not exist.
+ */
 export function domainLimitations(domain: Domain): Async<Limitation[]> {
   return safeTry(async function* () {
     const definition = yield* domain.persistent()

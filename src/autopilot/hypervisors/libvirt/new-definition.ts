@@ -23,7 +23,7 @@ import {append, attribute, childrenOf, find, findAll, remove, removeAll} from '.
 const TPM_FILE = /^(?:tpm2\/|tpm1\.2\/)?tpm2?-\d\d\.[a-z]+$/
 export const CONSOLE_LOG = 'console.log'
 
-/** The properties of a new guest that do not come from the backup. */
+/** The settings of a restored VM that come from the host and the config file, not from the backup. */
 export interface NewGuest extends AllowedResources {
   readonly name: string
   readonly uuid: string
@@ -33,27 +33,33 @@ export interface NewGuest extends AllowedResources {
   readonly emulator: string | undefined
 }
 
-/** How a file of the backup becomes a file of the new guest. All paths are built from constants and numbers. */
+/**
+ * Where one file of the backup is moved for the new VM. Paths are built only from constants and numbers, never from
+ * names in the backup.
+ */
 export interface FileMove {
   /** See `ArchivedFile.number`. */
   readonly number: number
   readonly path: string
-  /** Set for a qcow2 image whose header must be rewritten. `to` is absent if it gets no backing image. */
+  /**
+   * Set if a qcow2 image must be pointed to a different backing image. `to` is undefined to remove the backing image.
+   */
   readonly rebase?: {readonly to: Image | undefined}
 }
 
 export interface Conversion {
-  /** Backing images come before the images that are based on them. */
+  /** The file moves, ordered so that each backing image comes before the images that are based on it. */
   readonly moves: readonly FileMove[]
   /** The components of the original VM that are not in the backup. */
   readonly lacks: readonly string[]
-  /** The settings that were removed from the definition, apart from those in `lacks`. */
+  /** The settings that were removed from the VM's definition, except for components that `lacks` already lists. */
   readonly removed: readonly string[]
 }
 
 /**
- * Turns the definition in a backup into that of a new guest, which shares nothing with the original and cannot reach its host.
- * Changes `definition`. Fails with `refused` for a hostile backup, and with `not-supported` for disks that cannot be separated.
+ * Rewrites a backed-up VM definition, in place, for a new VM. The new VM shares nothing with the original and has no
+ * access to the host. Fails with `refused` for a malicious backup, and with `not-supported` if its disks cannot be made
+ * independent of the original.
  */
 export function convertDefinition(
   definition: Element,
@@ -100,7 +106,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
     let below: Image | undefined
     for (const archived of chain.value.toReversed()) {
       const move = moveOf(archived, imageOf(archived).path, below)
-      // Disks may share a base image, but it cannot have two formats or two backing images.
+      // Two disks may share a base image, but only if they agree on its format and its backing image.
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
         return err(unusable(`disk ${disk.target} shares an image with another disk, but describes it differently`))
       moves.set(move.number, move)

@@ -17,8 +17,9 @@ import {convertDefinition, type Conversion, type FileMove, type NewGuest} from '
 import type {Domain, LibvirtHost} from './virsh.js'
 import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
 
-// A new guest is first defined without devices and with a marker, and gets its files afterwards. That reserves its
-// name, and lets a later run find the leftovers of a killed restore. A test guest keeps its marker.
+// A new VM is first defined without devices, and marked in its metadata as created by the autopilot. Its files are
+// written afterwards. This reserves the name, and lets a later run find the leftovers of a killed restore. Only VMs of
+// restore tests stay marked.
 
 const MARK_NAMESPACE = 'urn:homelab:restore'
 const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`
@@ -26,12 +27,15 @@ const DEFAULT_IMAGES = '/var/lib/libvirt/images'
 /** Disk space that must stay free, because a full disk would pause all VMs on it. */
 const RESERVE_BYTES = 2 ** 28
 
-/** $1: the folder. Prints the free blocks of its file system and their size, unless the folder is in use. */
+/**
+ * Shell script that prints `used` if the folder $1 is not empty. Otherwise it prints the free blocks, block size and
+ * total blocks of its file system.
+ */
 const PROBE_FOLDER = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || { echo used; exit; }
 stat -f -c '%a %S %b' -- "\${1%/*}/"`
 /**
- * Shell script that moves the extracted file $1 to its final path $2. QEMU and swtpm run as other users, to whom
- * libvirt gives the files.
+ * Shell script that moves the extracted file $1 to its final path $2. New parent folders must be traversable by all
+ * users, because QEMU and swtpm do not run as root.
  */
 const MOVE = '(umask 066 && mkdir -p -- "${2%/*}") && mv -T -- "$1" "$2"'
 
@@ -41,7 +45,10 @@ export interface Mark {
   readonly run?: string | undefined
 }
 
-/** Returns the marker that allows the autopilot to delete a guest, if the guest has one. */
+/**
+ * Reads the metadata that marks a VM as created by the autopilot, and so as safe to delete. Returns undefined for other
+ * VMs.
+ */
 export function markOf(definition: Element): Mark | undefined {
   const mark = markElements(definition)[0]
   const folder = attribute(mark, 'folder')
@@ -62,8 +69,8 @@ function addMark(definition: Element, {folder, run}: Mark): void {
 }
 
 /**
- * Chooses the identity and the folders of a new guest from the config file and the host. Changes nothing. Fails with
- * `task-failed` or `unreachable`.
+ * Chooses the name, UUID and folders for a VM that a restore creates. Changes nothing. Fails with `task-failed` or
+ * `unreachable`.
  */
 export function planGuest(
   service: ServiceSettings,
@@ -91,7 +98,10 @@ export function planGuest(
   })
 }
 
-/** If the original has a folder of its own, as on Unraid, the new guest's folder goes next to that. */
+/**
+ * Returns the folder under which a new VM gets its own folder. If the original VM has a folder named after it, as on
+ * Unraid, the two become siblings.
+ */
 function imageFolderOf(definition: Element | undefined): string | undefined {
   const image = definition && disksOf(definition).flatMap(({images}) => images)[0]
   if (image === undefined) return undefined
@@ -99,7 +109,10 @@ function imageFolderOf(definition: Element | undefined): string | undefined {
   return posix.basename(folder) === textAt(definition, 'name') ? posix.dirname(folder) : folder
 }
 
-/** Fails with `already-exists` if the name or the folder is taken by anything but an incomplete restore, or with `no-capacity`. */
+/**
+ * Checks that a new VM can be created. Fails with `already-exists` if its name or folder is in use, unless by the
+ * leftovers of an incomplete restore. Fails with `no-capacity` if disk space is short.
+ */
 export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBytes: number): Async<void> {
   const hint = 'Choose another name with --as NAME'
   return safeTry(async function* () {
@@ -118,9 +131,9 @@ export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBy
 }
 
 /**
- * Restores a backup as a new, stopped guest. Its files are streamed into their final folder in one pass. Leaves nothing behind
- * if it fails. Fails with `check-failed` if the replica is damaged, and as `checkGuest` and `convertDefinition` do.
- * @param run set for a test guest
+ * Restores a backup as a new, stopped VM. Its files are streamed into their final folder in one pass, and removed again
+ * on failure. Fails with `check-failed` if the stored backup is damaged, and like `checkGuest` and `convertDefinition`.
+ * @param run the run ID, if the VM is for a restore test
  */
 export function createGuest(host: LibvirtHost, guest: NewGuest, data: BackupData, run?: string): Async<Conversion> {
   const {folder, name, uuid} = guest
@@ -159,7 +172,9 @@ function fill(host: LibvirtHost, guest: NewGuest, {backup, open}: BackupData, ru
   })
 }
 
-/** Keeps only the contents and the holes of regular files, so that no name, link or owner from a backup reaches the host. */
+/**
+ * Strips a tar entry down to its file data, so that no name, link or owner from an untrusted backup reaches the host.
+ */
 function withNumberedName({extents, size, type}: TarEntry, number: number): TarEntry | undefined {
   if (type !== 'file') return undefined
   const file = {...privateFile(`/incoming-${number}`, size), mtime: String(Math.floor(Date.now() / 1000))}
@@ -174,7 +189,10 @@ function applyMove(host: LibvirtHost, folder: string, {number, path, rebase}: Fi
   return moved.andThen(() => host.shell('qemu-img rebase -u -f qcow2 "$@"', [...backing, path]))
 }
 
-/** Fails with `refused` if the definition that libvirt has stored, with all its defaults, gives the guest access to the host. */
+/**
+ * Checks the new VM's definition again after libvirt has added its defaults. Fails with `refused` if it gives the VM
+ * access to the host.
+ */
 export function checkAllowed(
   host: LibvirtHost,
   guest: Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name'>,
@@ -190,8 +208,8 @@ export function checkAllowed(
 }
 
 /**
- * Deletes a guest with all its files, if it exists and has the autopilot's marker. The definition goes last, so that an
- * interrupted deletion can be repeated. Fails with `task-failed` or `unreachable`.
+ * Deletes a VM and all its files, but only if its metadata marks it as created by the autopilot. The definition is
+ * deleted last, so that an interrupted deletion can be repeated. Fails with `task-failed` or `unreachable`.
  */
 export function deleteGuest(host: LibvirtHost, name: string): Async<void> {
   const domain = host.domain(name)

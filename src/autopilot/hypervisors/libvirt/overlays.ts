@@ -16,7 +16,8 @@ import {textAt} from './xml.js'
 const BACKUP_SUFFIX = '.homelab'
 const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 /**
- * Glob pattern for the overlays of updates. They disappear from the backups when they are merged, which is not a loss.
+ * Glob pattern for the qcow2 overlays that are created before updates. They disappear from later backups once they are
+ * merged into their disks, and no data is lost by that.
  */
 export const UPDATE_OVERLAYS = '*.homelab-????????-??????-????'
 
@@ -39,7 +40,7 @@ const COMMIT_OFFLINE = `qemu-img commit -q -d -f qcow2 "$1" || exit
 const SNAPSHOT = `set -- snapshot-create-as --disk-only --atomic --no-metadata "$@"
 virsh "$@" --quiesce 2>/dev/null || virsh "$@"`
 
-/** Returns the ID of the update run that created an overlay. */
+/** Extracts the update's run ID from the file name of a qcow2 overlay. */
 export function runOfOverlay(path: string): string | undefined {
   return UPDATE_SUFFIX.exec(path)?.[1]
 }
@@ -52,17 +53,23 @@ export function isOverlay(path: string): boolean {
   return isBackupOverlay(path) || runOfOverlay(path) !== undefined
 }
 
-/** Returns the path of the disk that an update's overlay belongs to. Other paths are returned unchanged. */
+/**
+ * Given the path of a qcow2 overlay that was created before an update, returns the path of the original disk. Other
+ * paths are returned unchanged.
+ */
 export function withoutRun(path: string): string {
   return path.replace(UPDATE_SUFFIX, '')
 }
 
-/** Returns the archive with the UEFI variables and the TPM state from before an update. */
+/** Returns the path of the tar file in which a VM's UEFI variables and TPM state are saved before an update. */
 export function stateFile(domain: Element, run: string): string {
   return `${CONFIG_FOLDER}/${textAt(domain, 'uuid')}.homelab-${run}`
 }
 
-/** Returns the IDs of the update runs that have a state file. Fails with `task-failed` or `unreachable`. */
+/**
+ * Returns the run IDs of the updates for which the VM's UEFI and TPM state file still exists. Fails with `task-failed`
+ * or `unreachable`.
+ */
 export function savedRuns({host}: Domain, definition: Element): Async<string[]> {
   const script = String.raw`for file in "$1"*; do [ ! -e "$file" ] || printf '%s\n' "$file"; done`
   return host
@@ -71,8 +78,8 @@ export function savedRuns({host}: Domain, definition: Element): Async<string[]> 
 }
 
 /**
- * Adds an overlay to every image file of a domain at the same moment. Without `run`, the overlays are for a backup.
- * Fails with `task-failed` or `unreachable`.
+ * Snapshots all disks of a VM at once, by adding a qcow2 overlay to each. Fails with `task-failed` or `unreachable`.
+ * @param run the run ID of an update. Omit it for a backup.
  */
 export function addOverlays(domain: Domain, run?: string): Async<unknown> {
   return safeTry(async function* () {
@@ -84,15 +91,16 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
       return ['--diskspec', `${target},snapshot=external,file=${overlay.replaceAll(',', ',,')}`]
     })
     if (overlays.length === 0) return ok('')
-    // A merge that was killed at its very end leaves the unused file behind.
+    // If an earlier overlay merge was killed just before it finished, the unused overlay file still exists.
     yield* domain.host.shell('rm -f -- "$@"', overlays)
     return domain.host.shell(SNAPSHOT, ['--domain', domain.name, ...specs])
   })
 }
 
 /**
- * Returns the images of a disk from the top down to the first one that is not an overlay of the autopilot. Overlays
- * below an external snapshot of the user are left alone, because that snapshot refers to them. Fails like `chainOf`.
+ * Returns the qcow2 overlays that the autopilot has put on top of a disk, followed by the first other image. It does
+ * not look below a snapshot that the user made, because that snapshot depends on the images below it. Fails like
+ * `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')
@@ -103,8 +111,8 @@ export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[];
 }
 
 /**
- * Merges all overlays that no rollback point needs. The domain keeps its power state. Can be repeated after a kill.
- * Fails with `task-failed` or `unreachable`.
+ * Merges the autopilot's qcow2 overlays back into their disks, except those still needed to roll back an update. The VM
+ * keeps its power state. Safe to repeat after a kill. Fails with `task-failed` or `unreachable`.
  */
 export function mergeOverlays(domain: Domain): Async<void> {
   return safeTry(async function* () {

@@ -1,5 +1,5 @@
-// Reads the header of a qcow2 image (QEMU's docs/interop/qcow2.rst). qemu-img must not do that for an image from a backup,
-// because it opens the data file that the header names (CVE-2024-4467).
+// Reads the header of a qcow2 image (QEMU's docs/interop/qcow2.rst). qemu-img is unsafe for untrusted images, because
+// it opens any data file that the header names (CVE-2024-4467).
 
 const MAGIC = 0x51_46_49_fb
 const VERSION_2_BYTES = 72

@@ -17,7 +17,10 @@ import {domainOf} from './virsh.js'
  */
 const VALID_NAME = /^(?!\d+$)\w[\w.+-]{0,99}$/
 
-/** Restores a domain as a new guest, over the original, or to a folder. A deleted domain comes back as it was by default. */
+/**
+ * Restores a libvirt VM as a new VM, over the original, or to a folder. If the VM was deleted, the default is to
+ * recreate it under its original name and paths.
+ */
 export function domainRestorer(
   service: ServiceSettings,
   autopilot: Autopilot,

@@ -24,7 +24,7 @@ const HOST_FAULT = /cannot allocate memory|out of memory|permission denied|\bkvm
 
 type Identity = Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name' | 'uuid'>
 
-/** Boots the backups of a domain on its own host. */
+/** Runs restore tests for a libvirt VM by booting its backups on the same host. */
 export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): Omit<Sandbox, 'form' | 'scope'> {
   const original = domainOf(service, autopilot.programs)
   const {host} = original
@@ -77,7 +77,8 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
   }
 
   return {
-    // A host that is down must not prevent the tests of other services. Its own tests report the outage.
+    // Ignore an unreachable host here, so that it does not block the restore tests of other services. The tests of its
+    // own VMs report the outage.
     list: (isSelected) =>
       list(isSelected).orElse((failed) => (failed.kind === 'unreachable' ? okAsync([]) : err(failed))),
     prepare,
@@ -105,8 +106,8 @@ function start(domain: Domain): Async<void> {
 }
 
 /**
- * Watches a test VM boot. A VM stuck in its boot loader keeps running too, so a test without a sign of life neither
- * passes nor fails.
+ * Watches a test VM boot. If neither the guest agent nor the console responds, the test is inconclusive, because a VM
+ * that is stuck in its boot loader also counts as running.
  */
 function watch(domain: Domain, folder: string, {timing}: Autopilot, signal: AbortSignal): Async<string> {
   const args = [String(CONSOLE_LENGTH), `${folder}/${CONSOLE_LOG}`]

@@ -23,13 +23,13 @@ import {find} from './xml.js'
 
 const SNAPSHOT_NAME = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
-/** Shell script that archives the paths in its arguments to the state file $1. */
+/** Shell script that saves a VM's UEFI variables and TPM state, given as paths, to the tar file $1. */
 const SAVE_STATE = `file=$1; shift
 tar --create --file="$file.new" --dereference --numeric-owner --absolute-names --files-from=/dev/null "$@" &&
 sync "$file.new" && mv -- "$file.new" "$file"`
 /**
- * Shell script that extracts the state file $1. It first empties the TPM folder $2, because swtpm would otherwise read
- * files from after the update.
+ * Shell script that restores a VM's UEFI variables and TPM state from the tar file $1. It first empties the TPM folder
+ * $2, so that no newer files remain.
  */
 const LOAD_STATE = `tar --list --absolute-names --file="$1" >/dev/null || exit
 [ ! -d "$2" ] || find "$2/" -type f -delete || exit
@@ -60,7 +60,10 @@ export function allowsInternalSnapshot(definition: Element): boolean {
   return !hasFirmwareState && tops.every(({format, path}) => format === 'qcow2' && !isOverlay(path))
 }
 
-/** Undoes the updates of a domain: with an internal snapshot if that covers everything, and otherwise with overlays. */
+/**
+ * Creates and reverts the pre-update snapshots of a libvirt VM. It uses an internal snapshot if that covers the whole
+ * VM, and qcow2 overlays otherwise.
+ */
 export function domainSnapshots(domain: Domain): RollbackProvider {
   const isInternal = ({run}: RollbackPoint): Async<boolean> => internalRuns(domain).map((runs) => runs.includes(run))
   return {
@@ -100,7 +103,7 @@ function keep(domain: Domain, run: string): Async<RollbackPoint> {
   return safeTry(async function* () {
     const runs = (yield* rollbackPoints(domain)).map((known) => known.run)
     if (runs.includes(run)) return ok(point)
-    // A killed backup may have left its overlay.
+    // A killed backup may have left its temporary qcow2 overlay on the disk.
     yield* mergeOverlays(domain)
     const definition = yield* domain.current()
     const limitation = rollbackLimitation(definition)
@@ -108,7 +111,8 @@ function keep(domain: Domain, run: string): Async<RollbackPoint> {
     if (allowsInternalSnapshot(definition))
       return domain.virsh('snapshot-create-as', '--name', point.id, '--atomic').map(() => point)
 
-    // A restore in place removes overlays from the disks, but not their state files.
+    // An in-place restore removes the pre-update overlays from the disks, but leaves the saved UEFI and TPM state files
+    // behind.
     const unused = (yield* savedRuns(domain, definition)).filter((saved) => !runs.includes(saved))
     yield* deleteStates(domain, definition, unused)
     const {nvram, tpm} = yield* firmwareStateOf(host, definition)
@@ -128,7 +132,10 @@ function revertInternal(domain: Domain, {id}: RollbackPoint): Async<void> {
     .map(() => undefined)
 }
 
-/** Empties the overlays of a run, and discards those above them. The rollback point stays, so that this can be repeated. */
+/**
+ * Rolls the disks back to before an update, by emptying that update's qcow2 overlays and deleting newer ones. The
+ * rollback point is kept, so this can be repeated.
+ */
 function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
   const {host, name} = domain
   return safeTry(async function* () {
@@ -175,7 +182,8 @@ function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): 
     if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? '')))
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
-    // Delete the state file first, because a half-merged image must not count as a rollback point.
+    // Delete the file that records the rollback point before merging its overlays. If the merge is interrupted, the
+    // half-merged image must not be offered for a rollback.
     yield* deleteStates(domain, definition, [run])
     return mergeOverlays(domain)
   })

@@ -25,12 +25,15 @@ export class LibvirtHost {
     readonly programs: Programs,
   ) {}
 
-  /** Returns the same host with programs that continue after an interruption. */
+  /** Returns a handle to the same host for cleanup, whose commands still run after Ctrl-C. */
   uninterruptible(): LibvirtHost {
     return new LibvirtHost(this.host, this.programs.uninterruptible())
   }
 
-  /** Runs a constant shell script, in which `virsh` is connected. All variable data belongs in `args` or `input`. */
+  /**
+   * Runs a shell script on the host, with `virsh` set up to connect to libvirt. The script must be a constant: pass all
+   * variable data in `args` or `input`.
+   */
   shell(script: string, args: readonly string[] = [], input = ''): Async<string> {
     const program = {command: 'sh', args: ['-c', PRELUDE + script, 'sh', ...args], host: this.host}
     const done = new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES}))

@@ -10,7 +10,10 @@ export class ArchiveCheck {
   /** The size of the stream so far. */
   bytes = 0
   readonly #splitter = new TarSplitter()
-  /** The names of the components for which no data has arrived yet, by path. */
+  /**
+   * The guest's components, such as disks, that have not appeared in the archive yet. Maps each archive path to the
+   * component's name.
+   */
   readonly #missing: Map<string, string>
   #hasData = false
   #hasEnded = false

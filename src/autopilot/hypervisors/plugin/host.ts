@@ -11,7 +11,10 @@ const text = z.string().check(z.minLength(1), z.maxLength(500))
 const warnings = z.optional(z.array(text))
 const component = z.strictObject({name: text, leftOut: z.optional(text), remedy: z.optional(text)})
 
-/** The keys of the response to each action. The protocol is described in docs/guides/hypervisor-plugins.md. */
+/**
+ * The fields that a plugin's response has for each action. The protocol is described in
+ * docs/guides/hypervisor-plugins.md.
+ */
 const RESPONSES = {
   capabilities: {actions: z.array(z.string())},
   services: {guests: guestList},
@@ -33,7 +36,9 @@ const RESPONSES = {
 export type Action = keyof typeof RESPONSES
 export type Response<A extends Action> = AnswerWith<(typeof RESPONSES)[A]>
 
-/** The actions that each feature needs, besides `capabilities`, `services` and `state`. */
+/**
+ * The plugin actions that each feature requires. Every plugin must also support `capabilities`, `services` and `state`.
+ */
 export const FEATURES = {
   backup: ['components', 'export'],
   power: ['start', 'stop'],
@@ -67,7 +72,7 @@ export class PluginHost {
     return new ResultAsync(callPlugin(this.plugin, call, this.programs))
   }
 
-  /** Returns those of the actions that the plugin does not declare. */
+  /** Returns which of the given actions the plugin does not support. */
   missing(actions: readonly Action[]): Async<Action[]> {
     return this.call('capabilities').map((declared) => actions.filter((action) => !declared.actions.includes(action)))
   }
@@ -138,7 +143,7 @@ export class PluginHost {
     })
   }
 
-  /** Fails if the host contradicts the plugin's response to an action. */
+  /** Fails if a follow-up query shows that the plugin did not do what it reported as done. */
   confirm(isDone: boolean, action: Action, observation: string): Result<void, Failure> {
     if (isDone) return ok()
     return fail('task-failed', `plugin ${this.plugin.name} reported success for ${action}, but ${observation}`)

@@ -28,7 +28,7 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
   const {guest = service.name, name} = service
   const host = new PluginHost(service.plugin!, autopilot.programs)
   const subject = {host, guest, service: name}
-  // Extracting the archive needs neither the plugin nor its hypervisor, which may both be lost.
+  // Restoring to a folder uses neither the plugin nor its hypervisor, so it works even if both are lost.
   const files = fileRestorer(service, {paths: async () => okAsync([])}, autopilot)
   return {
     ...pluginCapturer(host, guest, service),

@@ -17,8 +17,9 @@ import {FEATURES, type PluginHost} from './host.js'
 import {shortHash} from './sandbox.js'
 import {importGuest} from './transfer.js'
 
-// A backup is always imported under a temporary name, and renamed only after all of it was verified. The plugin therefore never
-// overwrites a guest. Each import has a new name, so a name that was recorded as `staged` always stands for a complete guest.
+// A backup is imported as a guest with a temporary name, and renamed only after it is fully verified. The plugin
+// therefore never overwrites a guest. Temporary names are never reused, so the name saved in `progress.staged` always
+// refers to a complete import.
 
 /** A name that is safe as a path segment and as an argument, because the plugin will use it as both. */
 const NEW_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
@@ -86,7 +87,8 @@ export function restoreGuest(
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // Import again if the staged guest is gone, because it may have been either renamed or deleted.
+    // When resuming, import the backup again if the temporary guest is gone. There is no way to tell whether it was
+    // renamed or deleted.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged
@@ -112,7 +114,7 @@ export function restoreGuest(
   })
 }
 
-/** Starts a guest that was running before. The replaced guest is deleted only after that has worked. */
+/** Starts the restored guest if the original was running. The original is deleted only after this start succeeds. */
 function finish(
   subject: PluginGuest,
   request: RestoreRequest,
@@ -163,7 +165,7 @@ function stage(
   })
 }
 
-/** Gives the staged guest its final name, after moving the stopped original aside. */
+/** Renames the stopped original out of the way, and gives its name to the newly imported guest. */
 function swap({guest, host}: PluginGuest, staged: string, name: string, replaces: boolean): Async<void> {
   const swapped = host.uninterrupted((lasting) =>
     safeTry(async function* () {
@@ -180,7 +182,7 @@ function unfinished(failed: RestoreFailure, guest: string, staged: string): Rest
   return {...failed, hint, isPartial: true}
 }
 
-/** Gives up a restore that was interrupted before it replaced anything. */
+/** Cancels an interrupted restore that had not yet replaced the original guest. */
 async function abandon({guest, host}: PluginGuest, start: boolean): Promise<RestoreFailure> {
   const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
   for (const leftover of leftovers) await host.delete(leftover)
@@ -203,7 +205,10 @@ function resultOf(
   return {...details, summary: `${name} restored from ${shortBackupId(backup.id)}, ${state}`}
 }
 
-/** Deletes the guest that a restore in place has replaced, unless it has a component that the backup lacks. Never fails. */
+/**
+ * Deletes the old guest after an in-place restore. It is kept if it has a disk or other component that the backup
+ * lacks. Never fails.
+ */
 function dropReplaced(
   {guest, host}: PluginGuest,
   {backup, inPlace}: RestoreRequest,

@@ -42,8 +42,8 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
 }
 
 /**
- * Returns the handle for a test guest. Isolating, starting and watching are one plugin action, so that a plugin that
- * ignores a flag cannot boot the guest with its network.
+ * Returns the handle for a guest in a restore test. A single plugin action disconnects, boots and watches the guest. If
+ * disconnecting were an optional flag, a plugin could ignore it and boot the guest on the live network.
  */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {

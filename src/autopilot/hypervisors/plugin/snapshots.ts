@@ -7,7 +7,10 @@ import {FEATURES, type PluginHost} from './host.js'
 
 const SNAPSHOT = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
-/** Uses the snapshots of a plugin's hypervisor as rollback points. Snapshots with other names are never touched. */
+/**
+ * Creates and reverts pre-update snapshots through a hypervisor plugin. Snapshots that the autopilot did not name are
+ * never touched.
+ */
 export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvider {
   const list = (): Async<string[]> => host.call('snapshots', {guest}).map(({snapshots}) => snapshots)
   const exists = (snapshot: string): Async<boolean> => list().map((names) => names.includes(snapshot))
@@ -20,8 +23,8 @@ export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvid
         yield* host
           .require(FEATURES.rollback, 'roll back updates')
           .mapErr((failed) => ({...failed, hint: 'To update without a rollback point, set update.snapshot to false'}))
-        // Replace an existing snapshot. Nothing was installed yet, and an interrupted attempt may have covered only
-        // some of the disks.
+        // Replace a snapshot left by an interrupted attempt, because it may cover only some disks. This is safe, since
+        // the update has not started yet.
         if (yield* exists(snapshot)) yield* host.call('snapshot_delete', {guest, snapshot})
         yield* host.call('snapshot_create', {guest, snapshot})
         yield* host.confirm(yield* exists(snapshot), 'snapshot_create', `${snapshot} does not exist`)

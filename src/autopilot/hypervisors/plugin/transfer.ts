@@ -13,12 +13,13 @@ import {isReplicaAtFault, tryFiles} from '../../sources/unpack.js'
 import {ArchiveCheck} from './archive-check.js'
 import {PluginHost} from './host.js'
 
-// Plugins get the path of a named pipe, which any program can open. The extra descriptors of a child process are sockets, which
-// cannot be opened as /dev/fd/3. A relay process serves our end, because Node would block a thread of its pool on each pipe.
+// Plugins exchange data through a named pipe, which any program can open. An extra file descriptor would not work: Node
+// creates it as a socket, which cannot be opened as /dev/fd/3. A helper process relays our end of the pipe, because
+// Node would block one thread of its pool per pipe.
 
 /**
- * Shell script that copies the named pipe to stdout. It holds a writing end open until stdin closes, so that the plugin
- * may open the pipe any number of times.
+ * Shell script that copies the named pipe to stdout. It keeps the pipe open for writing until stdin closes, so that the
+ * plugin can open and close the pipe repeatedly without ending the stream.
  */
 const READ_RELAY = 'exec 3<>"$0" 4<"$0" || exit; cat <&4 3>&- & read -r _; exec 3>&-; wait $!'
 /** Copies stdin to the pipe. */
@@ -33,8 +34,8 @@ interface Channel {
 }
 
 /**
- * Passes the tar archive of a guest to a sink, and returns the plugin's warnings. Fails with `check-failed` unless the archive is
- * complete and contains every component that is not left out.
+ * Streams a guest's tar archive from the plugin to a sink, and returns the plugin's warnings. Fails with `check-failed`
+ * if the archive is truncated or lacks a component that should be backed up.
  */
 export function exportGuest(
   host: PluginHost,
@@ -74,7 +75,7 @@ export function exportGuest(
 
     const [answer, {code}] = await Promise.all([exporting, relay.ended])
     stall?.clear()
-    // Ignore the failure of a plugin that this function killed itself.
+    // Ignore the plugin's failure if it was killed on purpose, to cancel the transfer.
     if (answer.isErr() && (isConsumed || !wasRunning)) return err(answer.error)
     if (!isConsumed)
       return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
@@ -87,8 +88,8 @@ export function exportGuest(
 }
 
 /**
- * Creates a stopped guest from a backup. It succeeds only if the replica was intact to its end, and the plugin has read all of it.
- * After a failure, the incomplete guest is deleted. Fails with `check-failed` if the replica is damaged.
+ * Creates a stopped guest from a backup. It succeeds only if the plugin has read the whole backup. After a failure, the
+ * incomplete guest is deleted. Fails with `check-failed` if the stored backup is damaged.
  * @param clone true if the guest must get a new identity and no network, because its original may be running
  */
 export function importGuest(host: PluginHost, guest: string, clone: boolean, stream: Stream): Async<void> {
@@ -111,7 +112,7 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
         sentBytes += chunk.length
       }
     })
-    // The plugin sees the end of the data only once the replica is known to be intact.
+    // Close the plugin's input only now, after the whole backup has been read and checked for damage.
     stdin.end()
     if (read.isErr() && !isCutOff) cancel()
     const answer = await importing

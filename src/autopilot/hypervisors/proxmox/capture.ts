@@ -20,7 +20,10 @@ import {ClusterReads} from './reads.js'
 
 const GUEST_REPLACED = 'guest-replaced'
 
-/** Captures a VM or container of the cluster. The destination runs vzdump, so the payload contains no data. */
+/**
+ * Prepares the backup of a Proxmox VM or container. It returns no data stream, because the destination runs vzdump
+ * itself.
+ */
 export function guestCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
   return {
     check: (batch) =>
@@ -71,8 +74,9 @@ export function reachableGuest(reads: ClusterReads, service: ServiceSettings): A
 }
 
 /**
- * Fails with `conflict` if a guest differs in both name and identity from the guest in an earlier backup. Proxmox VE
- * reuses the VMID of a deleted guest, and the new guest's backups must not displace those of the old one.
+ * Fails with `conflict` if a different guest now has the VMID of an earlier backup, judging by name and by UUID or MAC
+ * addresses. Proxmox VE reuses the VMIDs of deleted guests, and the new guest's backups must not push out those of the
+ * old one.
  */
 export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Guest, volume: string): Async<void> {
   return safeTry(async function* () {
@@ -82,7 +86,7 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     if (formerName === undefined || formerName === guest.name) return ok()
     const current = yield* pve.repository(GuestRepository).config(guest)
     const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
-    // Only the UUID or MAC addresses distinguish a renamed guest from a new one. The creation time does not, because a
+    // Use the UUID or MAC addresses to tell a renamed guest from a new one. The creation time would not work, because a
     // clone inherits it from its template.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, and is ${guestLabel(guest)} now`
@@ -93,7 +97,7 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
   })
 }
 
-/** Fails with `conflict` if the configured VMID points to the guest that another service selects by its name. */
+/** Fails with `conflict` if two services refer to the same guest: this one by VMID, and another one by name. */
 async function checkNoNamesake(
   pve: Pve,
   service: ServiceSettings,
@@ -113,7 +117,10 @@ async function checkNoNamesake(
   })
 }
 
-/** Returns the service's newest backup with the VMID of the guest. The storage is listed if the catalog has none. */
+/**
+ * Returns the volume ID of the service's newest backup that has the guest's VMID. If the local backup catalog has none,
+ * it searches the storage.
+ */
 function lastVolumeOf(
   autopilot: Autopilot,
   service: ServiceSettings,

@@ -3,17 +3,19 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
 import {deployAllows, type DeployOption, type ServiceSettings} from '../../settings/settings.js'
 
-/** The Proxmox VE user of all deployed autopilots. Each autopilot has its own API token. */
+/**
+ * The Proxmox VE user for autopilots that run in their own container on the cluster. Each one has its own API token.
+ */
 export const DEPLOYED_USER = 'homelab-autopilot@pve'
 /**
- * The pools in which a deployed autopilot may create guests. A range of VMIDs cannot be granted instead, because Proxmox VE
- * removes the ACL of a VMID together with its guest (`remove_vm_access` in pve-access-control).
+ * The pools in which the autopilot's API token may create guests. Granting a range of VMIDs would not work, because
+ * Proxmox VE deletes a VMID's permissions together with its guest (`remove_vm_access` in pve-access-control).
  */
 export const TEST_POOL = 'homelab-autopilot-tests'
 export const RESTORE_POOL = 'homelab-autopilot-restores'
 export const DEPLOY_AGAIN = 'Run this again on the machine that deployed the autopilot: homelab autopilot deploy'
 
-/** The name of the API token of a deployed autopilot. */
+/** The name of the API token that `autopilot deploy` creates. */
 export const tokenOf = (container: string): string => `${DEPLOYED_USER}!${container}`
 
 export const isDeployedLogin = (login: string): boolean => login.startsWith(tokenOf(''))
@@ -23,7 +25,8 @@ export async function isDeployed({installation}: Autopilot): Promise<boolean> {
 }
 
 /**
- * Fails with `permission` if the autopilot is deployed, and its config file does not enable an operation.
+ * Fails with `permission` if the autopilot runs in its own container on the cluster, and its config file does not allow
+ * the operation.
  * @param action for the message, e.g. `stop`
  */
 export async function checkEnabled(

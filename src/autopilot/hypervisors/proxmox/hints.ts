@@ -5,7 +5,10 @@ const OWN_FLAGS = new Set(['--as', '--in-place', '--local'])
 const NAMES_COMMAND = /\b(?:homelab|pct|qm|qmrestore|restic) /
 const MORE_OPTIONS = 'For more options, restore the archive directly: homelab proxmox backup restore --help'
 
-/** Replaces the sentences of a hint that name flags of `proxmox backup restore`, which the autopilot does not have. */
+/**
+ * Adapts an error hint from `proxmox backup restore` for the autopilot, by replacing sentences that suggest flags it
+ * does not have.
+ */
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []
   const usable = sentences.filter((sentence) => {

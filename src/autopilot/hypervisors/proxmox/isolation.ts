@@ -6,16 +6,17 @@ import {parsePropertyString} from '../../../domain/text/property-string.js'
 type Config = Readonly<Record<string, unknown>>
 
 /**
- * The options that cannot connect a guest to a network, a device or its node. All other options count as connections,
- * including unknown ones.
+ * Guest options that give no access to a network, a device or the node. Any other option, including an unknown one, is
+ * assumed to break the isolation of a restore test.
  */
 const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   qemu: /^(?:acpi|affinity|agent|allow-ksm|arch|audio0|autostart|balloon|bios|boot|bootdisk|ci(?:custom|password|type|upgrade|user)|cores|cpu|cpulimit|cpuunits|description|digest|freeze|hotplug|hugepages|intel-tdx|amd-sev|ipconfig\d+|keephugepages|keyboard|kvm|localtime|machine|memory|meta|migrate_(?:downtime|speed)|name|nameserver|numa\d*|ostype|parent|protection|reboot|rng0|running(?:cpu|machine|-nets-host-mtu)|scsihw|searchdomain|shares|smbios1|smp|sockets|spice_enhancements|sshkeys|startdate|startup|tablet|tags|tdf|unused\d+|vcpus|vga|vmgenid|vmstatestorage|watchdog)$/,
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The only raw LXC option that a test guest keeps. Proxmox VE extracts the files with the ID map that it restores, so removing the
- * map afterwards would give them wrong owners. A token restores neither, which is consistent as well (pve-container, `create_vm`).
+ * The only raw LXC option that a container keeps in a restore test. Proxmox VE applies the ID map while it extracts the
+ * files, so removing the map afterwards would leave them with wrong owners. With an API token, the map is neither
+ * restored nor applied (pve-container, `create_vm`).
  */
 const ID_MAP = 'lxc.idmap'
 const DISK: Readonly<Record<GuestType, RegExp>> = {
@@ -56,8 +57,9 @@ export function passthroughKeys(type: GuestType, config: Config): string[] {
 }
 
 /**
- * Returns options for the restore request that replace real USB and serial devices by virtual ones. Proxmox VE checks privileges
- * after it has merged them into the saved configuration, so a token can restore such a VM (qemu-server, `restore_merge_config`).
+ * Returns restore options that replace a VM's real USB and serial devices with virtual ones, so that an API token may
+ * restore it. This works because Proxmox VE checks privileges after applying the options (qemu-server,
+ * `restore_merge_config`).
  */
 export function virtualDeviceOverrides(type: GuestType, saved: Config): Record<string, string> {
   const replaced = passthroughKeys(type, saved).filter((key) => /^(?:usb|serial)\d+$/.test(key))

@@ -27,14 +27,14 @@ const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back th
 const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
 
 /**
- * Returns the disks, mount points and shared folders of a guest. Those that vzdump skips have `leftOut`. Fails if the
- * guest's configuration cannot be read, with the failure of that request.
+ * Returns the disks, mount points and shared folders of a guest. `leftOut` is set on those that vzdump does not back
+ * up. Fails if the guest's configuration cannot be read, with the failure of that request.
  */
 export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   const guests = pve.repository(GuestRepository)
   return safeTry(async function* () {
-    // Follow the guest in case it has migrated since its backup began. Use the current configuration, because vzdump
-    // ignores pending changes.
+    // Look the guest up again, because it may have migrated since its backup began. Read the current configuration,
+    // because vzdump ignores pending changes.
     const [current, pending] = yield* await followingMigration(pve.repository(Inventory), guest, (located) =>
       ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
     )
@@ -88,7 +88,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
     })
 }
 
-/** Returns the value of a disk option with backups enabled. */
+/** Rewrites a Proxmox disk option so that the disk is included in backups. */
 function withBackup(value: string): string {
   return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
 }

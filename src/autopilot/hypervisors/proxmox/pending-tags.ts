@@ -8,8 +8,9 @@ import type {Async} from '../../catalog/payload.js'
 const PREFIX = 'pending tags: '
 
 /**
- * Returns the options that keep tags in the notes of a new container until `applyPendingTags` sets them. Privileges on a pool do
- * not cover the tags of a container that is not in it yet (`assert_tag_permissions` in pve-guest-common).
+ * Returns options that store a new container's tags in its notes, until `applyPendingTags` sets them. Tags cannot be
+ * set at creation, because pool privileges apply only once the container is in the pool (`assert_tag_permissions` in
+ * pve-guest-common).
  */
 export function pendingTags(tags: readonly string[]): Record<string, string> {
   return {description: PREFIX + tags.join(';')}

@@ -15,15 +15,15 @@ import {StorageCheck} from '../../../services/storage/check.js'
 import type {Async} from '../../catalog/payload.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 
-/** The `ClusterReads` of each active batch on one connection. */
+/** The request caches of one cluster connection, one for each running pass over the services. */
 class Batches {
   readonly reads = new WeakMap<object, ClusterReads>()
 }
 
 /**
- * Caches the cluster requests that one pass over the services shares. Each request is sent once, and its answer or
- * failure is kept until the pass ends. Writing, deleting and restoring use no batch, and so always see the current
- * state.
+ * Caches cluster requests during one pass over all services. Each request is sent once, and its response or failure is
+ * reused until the pass ends. Operations that write, delete or restore do not share the cache, so they always see the
+ * current state.
  */
 export class ClusterReads {
   readonly #answers = new Map<string, unknown>()
@@ -31,8 +31,8 @@ export class ClusterReads {
   private constructor(private readonly pve: Pve) {}
 
   /**
-   * Returns the cached reads of a batch.
-   * @param batch identifies the pass. Without it, the result serves one operation on one service.
+   * Returns the request cache for one pass over the services.
+   * @param batch identifies the pass. If omitted, returns a new cache for a single operation.
    */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
@@ -42,7 +42,10 @@ export class ClusterReads {
     return reads
   }
 
-  /** Finds the guest of a service. The other nodes are asked only once a second guest is needed. Fails like `GuestService.find`. */
+  /**
+   * Finds the guest of a service. The first guest is looked up directly. For further guests, the whole cluster is
+   * listed once and cached. Fails like `GuestService.find`.
+   */
   guest(service: ServiceSettings): Async<Guest> {
     const {pve} = this
     const [type, selector] = guestSelector(service)
@@ -75,7 +78,10 @@ export class ClusterReads {
     return definitions.find(({storage}) => storage === name)
   }
 
-  /** True if the login may stop vzdump from pruning, which needs Datastore.Allocate (docs/proxmox/backups.md, "Pruning"). */
+  /**
+   * True if the login may tell vzdump not to delete old backups, which needs Datastore.Allocate
+   * (docs/proxmox/backups.md, "Pruning").
+   */
   async mayKeepAll(storage: string): Promise<boolean> {
     const privileges = await this.privileges(`/storage/${storage}`).unwrapOr<string[]>([])
     return privileges.includes('Datastore.Allocate')
@@ -109,10 +115,10 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. The result may lack those without the mark of the service.
+   * Lists the backups of a service's guest on a storage. Backups whose notes do not name the service may be missing.
    *
-   * A large backup server may time out on the full listing, although it can list a single guest. So the first guest is listed alone,
-   * which also shows whether the storage answers at all. If it does and the full listing fails, each guest is listed alone.
+   * Listing a large backup server in full can time out. The first guest is therefore listed on its own, which shows
+   * whether the storage responds. Later guests share one full listing, and are listed individually if that fails.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])

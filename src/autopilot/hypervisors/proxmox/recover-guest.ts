@@ -27,8 +27,8 @@ export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
 }
 
 /**
- * Restores a guest on a rebuilt cluster, and leaves it stopped. A killed attempt is resumed: the existing restore tasks
- * are recorded first, so any later task with the same VMID belongs to this recovery. Fails with a `RestoreFailure`.
+ * Restores a guest on a rebuilt cluster, and leaves it stopped. It first records which restore tasks already exist, so
+ * that a retry after a kill can recognize its own task and resume. Fails with a `RestoreFailure`.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
   const {context, options, pve, service, ssh, volume} = attempt
@@ -72,13 +72,14 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true
     return plan.apply(options)
-    // A partial restore stays open and keeps its archive, so that the next attempt needs no download.
+    // Once the restore has begun, mark a failure as partial. The uploaded archive is then kept, so that a retry does
+    // not download it again.
   }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
 }
 
 /**
- * Deletes the diskless VM that a failed restore leaves behind. A guest with disks belongs to someone else, and is never
- * deleted.
+ * Deletes the diskless VM that a failed restore leaves behind. If the VM has disks, it is not such a leftover, and is
+ * never deleted.
  */
 function deleteRemains({options, pve}: Attempt, guest: Guest): Async<unknown> {
   return safeTry(async function* () {

@@ -9,8 +9,9 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Returns the guests that neither the login nor SSH could restore, or undefined if the cluster cannot be asked. Opens at most one
- * SSH connection per node, and none to an offline node: its guests would be restored elsewhere.
+ * Returns the guests that cannot be restored with the current API login or over SSH. Returns undefined if the cluster
+ * is unreachable. Opens at most one SSH connection per node. Offline nodes are skipped, because their guests would be
+ * restored elsewhere.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,
@@ -22,8 +23,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // Skip the restores that a deployed autopilot may not run, because the administrator does those with their own
-    // login.
+    // Skip guests that the autopilot in its own container is not allowed to restore. The administrator restores those
+    // with their own login.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)

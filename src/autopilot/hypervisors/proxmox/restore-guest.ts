@@ -70,8 +70,8 @@ export function planGuestRestore(
 }
 
 /**
- * Returns the guest that a restore in place would overwrite, or undefined if it was deleted. Fails with `refused` if the backup
- * has another VMID, because that VMID may belong to a different guest by now.
+ * Returns the guest that an in-place restore would overwrite, or undefined if it was deleted. Fails with `refused` if
+ * the backup was made under a different VMID, because another guest may have that VMID by now.
  */
 export function guestToOverwrite(
   pve: Pve,
@@ -100,7 +100,7 @@ export function restoreGuest(attempt: Attempt): Async<RestoredGuest> {
     const original = inPlace ? await guests.find(...guestSelector(service)) : undefined
     if (original?.isOk() === true) return overwrite(attempt, original.value)
 
-    // The task of an interrupted attempt keeps running on the node.
+    // The Proxmox restore task of an interrupted attempt may still be running on the node.
     if (!inPlace && task !== undefined) {
       const ended = await pve.service(TaskService).waitOk(task, 'the interrupted restore', options)
       if (ended.isOk()) {
@@ -142,7 +142,7 @@ function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
   })
 }
 
-/** Gives up a restore that was interrupted before it overwrote anything. */
+/** Cancels an interrupted restore that had not yet overwritten the guest. */
 async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
   const state = await startAgain(attempt, guest, before).match(
     () => `${guestLabel(guest)} is unchanged`,

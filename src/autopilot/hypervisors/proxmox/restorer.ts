@@ -32,7 +32,8 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Replace the usual hint about SSH access, which would not help a deployed autopilot.
+  // Replace the usual hint about setting up SSH, which does not apply when the autopilot runs in its own container on
+  // the cluster.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -71,7 +72,8 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
     }
 
     yield* await checkUploadEnabled(autopilot, service)
-    // The exact steps depend on the saved configuration, which can only be read once the archive is on a storage.
+    // The restore plan is only approximate here. The exact steps depend on the guest configuration in the archive,
+    // which is readable only after the upload to a Proxmox storage.
     const {vmid} = yield* archiveNameOf(service, backup)
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
     const over = overwritten === undefined ? '' : ` over ${guestLabel(overwritten)}`
@@ -85,7 +87,10 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
   })
 }
 
-/** Returns the pool in which a deployed autopilot creates the guest. Fails with `permission` if the restore is not enabled. */
+/**
+ * Returns the pool for the restored guest, if the autopilot runs in its own container on the cluster. Fails with
+ * `permission` if the config file does not allow the restore.
+ */
 function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: RestoreRequest): Async<string | undefined> {
   const {settings} = autopilot
   return safeTry(async function* () {
@@ -105,8 +110,8 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
 }
 
 /**
- * Returns the root shell for a restore. A deployed autopilot's permission is checked up front, because the node would
- * refuse the restore only after the guest was stopped.
+ * Returns a function that runs a restore's commands as root on a node. It checks the `restore_as_root` permission
+ * first, because the node would refuse only after the guest was already stopped.
  */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {
@@ -148,14 +153,15 @@ function restore(
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
     if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})
-    // A restore that can be resumed still needs its archive.
+    // Keep the uploaded archive if the restore can still be resumed.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
       const removed = await unstage(autopilot, volume)
       if (removed.isErr()) options.onWarning?.(`${volume} is no longer needed, but could not be deleted`)
     }
 
     const guest = yield* restored
-    // Print the warnings now. The plan could not show them, because the archive was not on a storage yet.
+    // Print the restore's warnings now. The preview could not show them, because the archive had not been uploaded to a
+    // Proxmox storage yet.
     if (isStaged) for (const warning of guest.warnings ?? []) options.onWarning?.(warning)
     return ok(guest)
   })
@@ -165,7 +171,10 @@ function isResumable({isPartial, kind}: RestoreFailure): boolean {
   return isPartial === true || outcomeOf(kind) === 'unknown'
 }
 
-/** Returns the volume to restore from. Sends a copy to the cluster, unless an earlier attempt has already done so. */
+/**
+ * Returns the Proxmox volume to restore from. A backup at another destination is first uploaded to the cluster, unless
+ * an earlier attempt already did that.
+ */
 function volumeFor(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -173,15 +182,15 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // Earlier versions recorded the temporary volume on the cluster as the backup's ID. The copy's destination does not
-    // know that ID.
+    // A restore started by an older homelab version recorded the uploaded Proxmox volume as the backup's ID. Use that
+    // volume directly, because the destination does not know the ID.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()
       const found = await pve.service(BackupInventoryService).find(progress.staged)
       if (found.isOk()) return ok({volume: progress.staged, isStaged: true})
-      // Do not download the archive again if its storage does not answer. The first copy may still be there, and would
-      // never be deleted.
+      // If the storage with the uploaded archive does not respond, fail instead of uploading again. The first upload
+      // may still be there, and would never be deleted.
       if (recovery !== undefined && found.error.kind !== 'not-found')
         return err<never, RestoreFailure>({...found.error, isPartial: true})
     }
@@ -189,7 +198,8 @@ function volumeFor(
     const payload = yield* open()
     const {ref, verify} = payload.native ?? {}
     const options = taskOptions(autopilot)
-    // Anyone who can write to a shared storage can replace an archive with another one of the same size.
+    // Verify the archive before restoring it. Anyone with write access to a shared storage could have swapped it for
+    // another file of the same size.
     if ((inPlace || recovery !== undefined) && verify !== undefined) {
       options.onStep?.({text: `verify ${shortBackupId(backup.id)}`})
       for (const warning of yield* verify()) options.onWarning?.(warning)

@@ -47,7 +47,8 @@ export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sa
         if (payload.native?.ref === undefined) await unstage(autopilot, volume)
         if (restored.isOk()) return ok({...testGuest(guests, restored.value), lacks: restored.value.lacks})
 
-        // An incomplete guest has no tags yet, so later runs would not find it.
+        // Delete the incomplete guest of a failed restore test now. It has no tags yet, so a later cleanup would not
+        // find it.
         const {leftBehind, node, vmid} = restored.error.details ?? {}
         if (leftBehind === true)
           await guests.deleteRemains(service.type === 'vm' ? 'qemu' : 'lxc', Number(vmid), String(node))

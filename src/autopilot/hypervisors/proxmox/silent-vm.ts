@@ -5,7 +5,7 @@ import {ConsoleService} from '../../../services/shell/console.js'
 import {Service} from '../../../services/service.js'
 import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../boot-watch.js'
 
-/** Watches VMs without a guest agent, in which no program can be run. */
+/** Watches the boot of VMs that have no guest agent, and so cannot be checked from inside. */
 export class AgentlessVms extends Service {
   /** Waits until the serial console of a started VM shows a login, or it has run for a while. Returns what was seen. */
   async watch(vm: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {

@@ -25,17 +25,20 @@ const FILE_STORAGES = new Set(['btrfs', 'cephfs', 'cifs', 'dir', 'glusterfs', 'n
 const ARCHIVE_NAME =
   /^(vzdump-(qemu|lxc)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_)(\d\d)\.(?:tar|tgz|vma)(?:\.(?:gz|lzo|zst))?$/
 
-/** The name of the archive that a copy was made from. */
+/** The file name of the original vzdump archive, before it was copied to another destination. */
 export interface ArchiveName {
   readonly vmid: number
   /**
-   * Possible names for the uncompressed archive, best first. They differ from the original name only in the seconds of
-   * the timestamp.
+   * Candidate file names for the uploaded archive, in order of preference. They vary the seconds in the original name's
+   * timestamp, in case that name is taken.
    */
   readonly candidates: readonly string[]
 }
 
-/** Checks the archive name in a receipt, which anyone with write access to the destination may have chosen. Fails with `refused`. */
+/**
+ * Validates the archive name in a backup's metadata. It is untrusted, because anyone with write access to the
+ * destination can change it. Fails with `refused`.
+ */
 export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Receipt): Result<ArchiveName, Failure> {
   const [, start, type, vmid, seconds] = ARCHIVE_NAME.exec(volume) ?? []
   if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu'))
@@ -54,15 +57,18 @@ export interface StagingOptions {
   onChosen?(volume: string): void
 }
 
-/** Fails with `permission` if a deployed autopilot may not send copies of this service to the cluster. */
+/**
+ * Fails with `permission` if the autopilot runs in its own container, and may not upload this service's backups to the
+ * cluster.
+ */
 export function checkUploadEnabled(autopilot: Autopilot, service: ServiceSettings): Promise<Result<void, Failure>> {
   return checkEnabled(autopilot, 'restore_as_root', service, 'restore a copy of')
 }
 
 /**
- * Sends a copy to a storage of the cluster, and returns its volume ID. The caller deletes it with `unstage`. Fails with
- * `not-supported` if the copy has no stream, with `already-exists` if no name is free, and like `checkUploadEnabled`,
- * `archiveNameOf` and `onNode`.
+ * Uploads a backup from another destination to a Proxmox storage, and returns its volume ID. The caller deletes it with
+ * `unstage`. Fails with `not-supported` if the backup cannot be streamed, with `already-exists` if no file name is
+ * free, and like `checkUploadEnabled`, `archiveNameOf` and `onNode`.
  */
 export function stage(
   autopilot: Autopilot,
@@ -95,8 +101,8 @@ export function stage(
 }
 
 /**
- * Deletes an archive that `stage` has stored. Fails with `not-found` if it is gone, or with the failure of the
- * deletion.
+ * Deletes an archive that was uploaded to a Proxmox storage for a restore. Fails with `not-found` if it is gone, or
+ * with the failure of the deletion.
  */
 export function unstage(autopilot: Autopilot, volume: string): Async<unknown> {
   return safeTry(async function* () {
@@ -129,7 +135,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // A deployed autopilot must use a storage that it has privileges on, or it could not see the archive.
+      // With its own restricted API token, the autopilot must upload to a storage that it has privileges on. Otherwise
+      // it could not see the archive.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

@@ -9,7 +9,7 @@ const BACKED_UP = /^INFO:\s+\d+% \(([\d.]+ \w+) of ([\d.]+ \w+)\)/
 const RESTORED = /^progress ([1-9]\d*)% \(read (\d+) bytes/
 
 /**
- * Returns how to wait for a backup or restore on a node. The time limit starts now.
+ * Returns the options for waiting on a Proxmox backup or restore task. The time limit starts now.
  * @param onTask called with each task as soon as it has started
  */
 export function taskOptions({installation}: Autopilot, onTask?: (upid: string) => void): WaitOptions {

@@ -41,7 +41,7 @@ export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
 const NO_MEMORY = /cannot allocate memory|out of memory|hugepage/i
 
 export interface RestoredTestGuest extends Guest {
-  /** The passed-through options of the original, which the test guest does not get. */
+  /** The original guest's passed-through devices and folders, which the test guest does not get. */
   readonly lacks: readonly string[]
 }
 
@@ -58,7 +58,10 @@ export class TestGuests extends Service {
     this.inside = new GuestPrograms(pve, access)
   }
 
-  /** Lists the test guests of these runs. Only guests that have both tags and a VMID in the configured range are test guests. */
+  /**
+   * Lists the temporary guests that these restore test runs created. A guest counts only if it has the restore test
+   * tags and a VMID in the configured range.
+   */
   list(isOurs: (run: string) => boolean): Async<readonly Guest[]> {
     const isTestGuest = ({tags, vmid}: Guest): boolean => {
       const run = testRunOf(tags)
@@ -79,7 +82,10 @@ export class TestGuests extends Service {
     return vmid >= this.settings.vmids.first && vmid <= this.settings.vmids.last
   }
 
-  /** Waits for running restores of test guests. They continue after their command was killed, and the guests get their tags only at the end. */
+  /**
+   * Waits for the restore tasks of test guests that are still running. Such tasks outlive a killed command, and their
+   * guests are tagged only when they finish.
+   */
   private finishRestores(): Async<void> {
     const running = this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MAX_TASKS})
     return running.map(async ({tasks}) => {
@@ -98,7 +104,8 @@ export class TestGuests extends Service {
 
   /** Inspects the original guest, which may be stopped or deleted. */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // Containers need no guest agent, so a test container must be able to run commands even if the original is stopped.
+    // Unlike a VM, a container needs no guest agent. So expect commands to work in its restore test, even if the
+    // original is stopped and cannot be inspected.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -117,13 +124,13 @@ export class TestGuests extends Service {
     return {failedUnits: [], shell: isShellRefused(failed.error) ? 'refused' : 'unknown'}
   }
 
-  /** Watches a started VM in which no program can be run. */
+  /** Watches the boot of a test VM that has no guest agent. */
   watch(guest: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
     return this.pve.service(AgentlessVms).watch({...guest, status: 'running'}, signal)
   }
 
   /**
-   * Restores a backup as a test guest.
+   * Restores a backup as a temporary guest for a restore test.
    * @param silent true for a VM without a guest agent, which gets a serial console
    */
   async restore(
@@ -165,8 +172,8 @@ export class TestGuests extends Service {
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // Use root over SSH only for VMs, which need it for PCI devices. For a container, the login must decide whether
-      // it may be privileged.
+      // Use root over SSH only for VMs, which need it for PCI devices. Containers are restored through the API, so that
+      // Proxmox VE checks whether the login may create privileged ones.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
@@ -182,7 +189,7 @@ export class TestGuests extends Service {
     const done = await plan.asyncAndThen((checked) => checked.apply(this.access.waitOptions()))
     if (done.isErr()) {
       const failed = {...done.error, ...defined({hint: remedyOf(done.error) ?? done.error.hint})}
-      // Only a failure of the restore task can be the backup's fault, because nothing else reads its data.
+      // Blame the backup only if the Proxmox restore task itself failed, because no other step reads the backup's data.
       const hasTaskFailed = failed.details?.['exitStatus'] !== undefined
       return err(hasTaskFailed ? failed : notTestable(failed))
     }
@@ -199,7 +206,10 @@ export class TestGuests extends Service {
     return err(notTestable(tagged.error))
   }
 
-  /** Removes everything that is passed through, and checks that nothing else connects the guest to a network or to data of others. */
+  /**
+   * Isolates a test guest: removes all passed-through devices and folders, then checks that it has no access to a
+   * network or to other guests' data.
+   */
   isolate(guest: Guest): Async<void> {
     return this.guests
       .config(guest)
@@ -254,8 +264,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // Only a failed task can be the backup's fault. Other failures name something that the node lacks, such as an ISO
-    // image or a bridge.
+    // Blame the backup only if the start task itself failed, and not for lack of memory. Other failures mean that the
+    // node lacks something, such as an ISO image or a bridge.
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))
@@ -272,8 +282,8 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Deletes a test guest, unless it has lost its tags, which means that a user wants to keep it or another guest has
-   * reused its VMID.
+   * Deletes a guest after its restore test, but only if it still has the test tags. Without them, either a user wants
+   * to keep it or another guest has reused its VMID.
    */
   async delete(guest: Guest): Promise<Result<void, Failure>> {
     const read = await followingMigration(this.cluster, guest, (current) => this.guests.config(current))
@@ -290,8 +300,8 @@ export class TestGuests extends Service {
 }
 
 /**
- * True if a VM may run while it is being restored. Its backup must be on a Proxmox Backup Server, and its only
- * connections must be network cards, which the restore disconnects.
+ * True if a test VM can use live restore, which boots it while it is being restored. This needs a Proxmox Backup
+ * Server. The VM must have no outside access except network cards, which the restore disconnects.
  */
 function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
@@ -299,7 +309,10 @@ function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>)
   return server === true && type === 'qemu' && connections(type, vmid, others).length === 0
 }
 
-/** Returns a hint that names settings of the autopilot. The original hint names flags of other commands. */
+/**
+ * Returns a hint for a failed restore test that names the autopilot's settings. It replaces the default hint, which
+ * names flags of other commands.
+ */
 function remedyOf({details}: Failure): string | undefined {
   if (details?.['reason'] === 'storage-full')
     return 'Set backup.restore_testing.storage to a storage with more free space'

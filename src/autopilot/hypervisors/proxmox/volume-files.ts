@@ -68,7 +68,8 @@ export function parseChecksum(output: string): Result<string, Failure> {
 }
 
 /**
- * Streams a volume through a filter to `sink`. The failure has `isUnreadable` unless the sink caused it.
+ * Streams a backup file from its node to `sink`, piped through a filter command. A failure is marked `isUnreadable`
+ * unless the sink caused it.
  * @param withChecksum also return the SHA-256 of the entire file, as it was read for this stream
  */
 export function streamVolume(
@@ -84,8 +85,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If the sink failed before the stream ended, the sink is at fault. After the end, an incomplete stream may be the
-    // cause.
+    // Blame the consumer if it failed before the stream ended. If it failed afterwards, a truncated stream may be the
+    // real cause.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

@@ -22,8 +22,8 @@ export interface Application {
   /** Set instead of `project` if Compose cannot read the files. */
   readonly unreadable?: {readonly invocation: ComposeInvocation; readonly failure: Failure}
   /**
-   * The application's containers, including stopped ones and siblings (containers that carry the project's label but
-   * were not created by Compose). Excludes those of `docker compose run`.
+   * The application's containers, including stopped ones and those that have the project's label but were not created
+   * by Compose. Containers from `docker compose run` are excluded.
    */
   readonly containers: readonly Container[]
 }
@@ -101,8 +101,8 @@ export async function readVolumes(
   programs: Programs,
   declared = project?.services.flatMap(({volumes}) => volumes) ?? [],
 ): Promise<Result<Volume[], Failure>> {
-  // Include mounted anonymous volumes, because they can hold data, as when postgres:18 runs with the mount point of
-  // postgres:17.
+  // Include anonymous volumes, because they can hold data. For example, postgres:18 writes to one if the Compose file
+  // still uses the mount point of postgres:17.
   const mounted = containers.flatMap(({mounts}) => mounts.flatMap(({volume}) => volume ?? []))
   const used = [...new Set([...declared, ...mounted])]
   if (used.length === 0) return ok([])

@@ -8,8 +8,8 @@ import type {ComposeInvocation} from './compose-project.js'
 import {DEFAULT_FILES} from './invocations.js'
 
 /**
- * Shell script that prints which Compose program is installed, the name that Compose v1 gives the project in folder $1,
- * and whether the files in the other arguments use $PWD.
+ * Shell script that prints three things: which Compose program is installed, the project name that Compose v1 derives
+ * from the folder $1, and whether the files in the other arguments use $PWD.
  */
 const PREPARE = `
 if docker compose version >/dev/null 2>&1; then printf 'plugin\\0'
@@ -59,7 +59,8 @@ export function runConfig(
     const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...read], host, programs)
     if (kind === '') return notInstalled('Compose', 'docker-compose', host)
     const isOld = kind === 'program'
-    // The Compose files use $PWD, which the user's shell had set. It is nearly always the project folder.
+    // The Compose files use $PWD, which originally came from the user's shell. Assume that it was the project folder,
+    // as it nearly always is.
     const setPwd = pwd === undefined ? [] : ['env', `PWD=${folder}`]
     const compose = [...setPwd, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])]
     // Compose v1 always includes the services of all profiles, so it needs no `--profile`.

@@ -129,9 +129,8 @@ function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): str
 }
 
 /**
- * Returns a Compose override file that points relative bind mounts to `mountFolder`, or undefined if there are none.
- * Compose has only one project folder, but a Portainer stack has its `env_file` in Portainer's volume and its bind
- * mounts on the host.
+ * Returns a Compose override file that resolves relative bind mounts against `mountFolder`, or undefined if there are
+ * none. Portainer stacks need this: their `env_file` is in Portainer's volume, but their bind mounts are on the host.
  */
 export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
   if (invocation.mountFolder === undefined) return undefined
@@ -146,8 +145,9 @@ export function mountOverride({services}: ComposeConfig, invocation: ComposeInvo
 }
 
 /**
- * Infers which Compose profiles were enabled, since no label records them: those whose services all have a container. A
- * profile with only finished jobs is excluded, or each `up` would run them again.
+ * Infers which Compose profiles were enabled, since no label records that. A profile counts as enabled if each of its
+ * services has a container. Profiles with only finished one-off jobs are excluded, or each `docker compose up` would
+ * rerun them.
  */
 export function enabledProfiles({services}: ComposeConfig, containers: readonly Container[]): string[] {
   const all = Object.entries(services)

@@ -18,8 +18,8 @@ elif [ -e "$path" ]; then echo other; else echo missing; fi
 done`
 
 /**
- * Returns the paths of an application that contain data: its project folder and files, bind mounts and volumes, without those of the
- * host system. Fails with `not-found` if one of them is missing.
+ * Returns the paths to back up for a Docker application: its project folder, Compose files, bind mounts and volumes.
+ * System paths of the host are excluded. Fails with `not-found` if a path is missing.
  */
 export function applicationPaths(
   application: Application,
@@ -46,8 +46,8 @@ export function applicationPaths(
       ...volumes,
       ...secrets,
     ]
-    // If the Compose files are gone, include the project folder only if it has contents. An empty folder would look
-    // like an unmounted disk.
+    // If the Compose files are gone, back up the project folder only if it is not empty. An empty folder would be
+    // reported as a possibly unmounted disk.
     const remains = application.unreadable?.invocation.folder
     const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
     const optional = [
@@ -55,8 +55,8 @@ export function applicationPaths(
       // Bind mounts of services without a container are optional, because Docker creates the folders only at the first
       // start.
       ...notCreated.flatMap(({binds}) => binds),
-      // Include a Portainer stack's mount folder like a project folder, because bind mounts inside it may be
-      // legitimately empty.
+      // Back up the whole folder that holds a Portainer stack's relative bind mounts. Listing them individually would
+      // flag an empty one as a problem.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
       ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
     ]
@@ -82,8 +82,8 @@ export function applicationPaths(
 }
 
 /**
- * Returns the host paths of an application's volumes.
- * @param required the services without a container, whose volumes must still exist
+ * Returns the host paths of an application's Docker volumes.
+ * @param required Compose services that have no container now, but whose volumes must exist
  */
 function volumePaths(
   application: Application,

@@ -71,8 +71,8 @@ export interface Container {
   readonly id: string
   readonly name: string
   /**
-   * Name of the service in the Compose project. Absent if Compose did not create the container: it was started with
-   * `docker run`, or it is a sibling that another container created with the label of the project.
+   * The name of the container's Compose service. Absent if Compose did not create the container: it came from `docker
+   * run`, or another container created it with the project's label.
    */
   readonly service?: string
   /** Name of the Compose project that the container belongs to. */
@@ -88,7 +88,10 @@ export interface Container {
   readonly restarts: boolean
   /** Docker's restart policy, such as `on-failure`. */
   readonly restartPolicy?: string
-  /** True for a one-shot container that has exited with 0. See `finishedJobs`. */
+  /**
+   * True for a container that is meant to run once, such as a migration, and has exited with code 0. See
+   * `finishedJobs`.
+   */
   readonly isFinishedJob?: boolean
   /** True if Docker deletes the container when it exits (`--rm`). */
   readonly isAutoRemoved?: boolean
@@ -191,7 +194,10 @@ export function keptImages(service: string): string {
   return `homelab-kept/${nameComponent(service)}`
 }
 
-/** Returns the local repository name under which images wait for `min_age`, tagged with their IDs. */
+/**
+ * Returns the local Docker repository name for pulled images that are still too new to install (see the `min_age`
+ * setting). Each is tagged with its image ID.
+ */
 export function waitingImages(service: string): string {
   return `homelab-waiting/${nameComponent(service)}`
 }

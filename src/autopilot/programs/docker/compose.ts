@@ -44,8 +44,8 @@ export interface LocatedProject {
 }
 
 /**
- * Shell script that prints whether Docker is installed, and the type and real path of $1. A file that is a symbolic
- * link keeps its name.
+ * Shell script that prints whether Docker is installed, then the type and real path of $1. If $1 is a file, only its
+ * parent folder is resolved, so a symlinked Compose file keeps its own name.
  */
 const LOCATE = `
 if command -v docker >/dev/null; then printf 'docker\\0'; else printf '\\0'; fi
@@ -96,8 +96,8 @@ export async function locateProject(
     const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // If only a default Compose file is missing, assume it was renamed while the project was down. Any resulting change
-    // of mounts is caught before a start.
+    // If only a Compose file with a default name is missing, assume that it was renamed to another default name. If
+    // that changes the mounts, a later check refuses to start the project.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -107,7 +107,7 @@ export async function locateProject(
   })
 }
 
-/** Returns the most recent Compose invocation that matches a project's path and name. */
+/** Returns the options with which Compose was last run for the project with this path and name. */
 function choose(
   labeled: readonly LabeledInvocation[],
   {path, project}: ComposeLocation,
@@ -193,8 +193,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Keep the saved mounts of services without a container, because a health check may run in the middle of `docker
-  // compose down`.
+  // Remember the previous mounts of Compose services that have no container now. This code may run in the middle of
+  // `docker compose down`, when only some containers are left.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

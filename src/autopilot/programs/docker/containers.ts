@@ -110,8 +110,8 @@ export async function withFinishedJobs(
 }
 
 /**
- * Removes the labels that a container inherited from its image. Compose puts the project name on images that it builds,
- * and an image author can set any label, including those that name files.
+ * Removes the labels that a container inherited from its image, because they are unreliable. Images built by Compose
+ * carry a project name, and an image author can set any label, including those with file paths.
  */
 function ownLabels(labels: Labels, inherited: Labels): Labels {
   const isOwn = (name: string): boolean => labels[name] !== undefined && labels[name] !== inherited[name]

@@ -34,7 +34,7 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
     const service = project.services.find((candidate) => candidate.name === name)
     if (service === undefined || isSystemPath(source) || project.files.includes(source)) continue
     const planned = service.mounts?.get(destination)
-    // Compose passes anonymous volumes on to the new container.
+    // An anonymous volume is not lost when Compose recreates a container, because the new container inherits it.
     const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
     if (planned !== source && !isKept)
       return err(refusal(project, `${name} would mount ${planned ?? 'nothing'} instead of ${source} at ${destination}`))
@@ -51,8 +51,8 @@ function refusal({invocation, name}: ComposeProject, change: string): Failure {
 }
 
 /**
- * Describes the images and environment variables that recreating containers would change, because they depend on a
- * shell variable that no env file defines.
+ * Lists the images and environment variables that would change if the containers were recreated. This happens when the
+ * Compose files use a shell variable that no env file defines.
  */
 function lostVariables(
   project: ComposeProject,

@@ -6,7 +6,10 @@ import type {Programs, RemoteHost} from '../program.js'
 import type {ComposeInvocation, Container} from './compose-project.js'
 import {LABEL} from './containers.js'
 
-/** The container label that preserves a project's `mountFolder` after the autopilot recreates its containers. */
+/**
+ * The container label that stores the base folder for relative bind mounts, so that it is still known after the
+ * autopilot recreates a project's containers.
+ */
 export const MOUNT_FOLDER_LABEL = 'homelab.mount-folder'
 
 /** The file names that Compose searches for by default. */
@@ -43,8 +46,8 @@ export interface LabeledInvocation {
 type Probe = (path: string) => string
 
 /**
- * Returns the Compose invocations recorded in container labels, most recent first. A project has several if Compose was
- * later called with other options, because it recreates only changed containers. Fails like `Programs.run`.
+ * Reads from container labels how Compose was called, most recent call first. One project can have several entries,
+ * because a later call with other options recreates only the changed containers. Fails like `Programs.run`.
  * @param containers all containers of the host, newest first
  */
 export function labeledInvocations(
@@ -54,8 +57,8 @@ export function labeledInvocations(
 ): ResultAsync<LabeledInvocation[], Failure> {
   const read = (probe: Probe): LabeledInvocation[] =>
     containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
-  // Do a dry pass in which no path exists, to collect every path that might be needed. One command on the host then
-  // checks them all.
+  // First run the parser as if no path existed, only to collect the paths that it asks about. A single command on the
+  // host then checks them all.
   const candidates = new Set<string>()
   read((path) => {
     candidates.add(path)
@@ -125,8 +128,9 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a management container such as Portainer, which runs Compose on paths inside itself. Other containers are
- * not trusted: one could offer a Compose file at the same path, which the autopilot would start as root.
+ * True for a management container such as Portainer, whose Compose paths refer to its own file system. Files in other
+ * containers are never used, because a malicious one could supply a Compose file that the autopilot would start as
+ * root.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>
@@ -144,8 +148,9 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Infers the working directory from which Compose v1 was called, because its labels record paths as they were typed.
- * The project folder holds the first file. For each `..`, any subfolder will do.
+ * Infers the directory in which Compose v1 was run, because its labels store relative file paths as they were typed. It
+ * works backwards from the project folder, which contains the first file. A placeholder stands in for each folder name
+ * hidden by `..`.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')
@@ -182,7 +187,10 @@ function resolveList(
   return files
 }
 
-/** Returns the possible file names that start at an entry of a comma-split list, shortest first. */
+/**
+ * Returns the candidate file names at one position of a comma-separated list. A name may itself contain commas, so
+ * these are the entry alone, then joined with the next one, and so on.
+ */
 function namesAt(entries: readonly string[], start: number): string[] {
   const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)
   return following.map((_, index) => following.slice(0, index + 1).join(','))

@@ -35,9 +35,9 @@ for id; do
 done`
 
 /**
- * Returns the IDs of containers that are finished one-shot jobs. A stopped server also exits with 0, so the container
- * must also have exited by itself within an hour, publish no port, and not run the default command of an image that
- * exposes one. Fails like `Programs.run`.
+ * Returns the IDs of containers that are finished one-shot jobs. Exit code 0 is not enough, because a stopped server
+ * has it too. A job must also have exited by itself within an hour, and must publish no port. If its image exposes a
+ * port, it must not run the image's default command.
  */
 export function finishedJobs(
   containers: readonly Container[],

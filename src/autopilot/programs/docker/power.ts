@@ -31,8 +31,8 @@ export function stopApplication(service: DockerService, programs: Programs): Res
 }
 
 /**
- * Starts a Docker service with the containers that last ran, without recreating existing ones. Fails with `conflict` if
- * a deleted container would be recreated with different mounts.
+ * Starts the containers of a Docker service that last ran. Existing containers are not recreated. Fails with `conflict`
+ * if a deleted container would come back with different mounts.
  */
 export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {

@@ -12,13 +12,13 @@ type Async<T> = ResultAsync<T, Failure>
 const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
 
 /**
- * Shell script that tags image $4 as $3, then runs Unraid's script $1 for container $2. Unraid's scripts set no exit
- * code and may print the container's passwords, so their output is dropped. They keep running if the connection is
- * lost.
+ * Shell script that recreates the container $2 with Unraid's script $1, after tagging the image $4 as $3. Unraid's
+ * scripts set no exit code and may print passwords, so their output is discarded. They keep running if the connection
+ * is lost.
  *
- * `rebuild_container` kills the container, so it is stopped first. `update_container` force-deletes the previous image
- * with all of its tags. Depending on the Unraid version, it spares an image that a container uses, or only considers
- * the one tagged $3.
+ * `rebuild_container` would kill the container, so it is stopped cleanly first. `update_container` force-deletes the
+ * previous image, which a rollback needs. Depending on the Unraid version, a temporary container that uses the image,
+ * or the moved tag, prevents that.
  */
 const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
 [ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
@@ -106,8 +106,8 @@ export function recreateContainer(
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
-    // Point the tag back to the container's image. Otherwise, the next edit in Unraid's web interface would install the
-    // new image unchecked.
+    // After a failed recreation, point the tag back to the image that the container runs. Otherwise, the next edit in
+    // Unraid's web interface would install the new image without any health check.
     if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
@@ -121,8 +121,8 @@ export function startContainer(server: Server, name: string): Async<unknown> {
 }
 
 /**
- * Reconnects the containers that share another container's network after that container was restarted or replaced. They
- * keep their images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be recreated.
+ * After a container was restarted or replaced, reconnects the containers that share its network. They keep their
+ * images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be recreated.
  */
 export function reconnectNetworkUsers(server: Server, name: string): Async<void> {
   return safeTry(async function* () {
@@ -174,8 +174,8 @@ function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Con
 }
 
 /**
- * Returns the containers that share the network of `owner`. Docker records the owner's ID, so after the owner is
- * replaced, only their templates still name it.
+ * Returns the containers that share the network of the container `owner`. Their Unraid templates are checked too,
+ * because Docker records the owner's ID, which changes when it is recreated.
  */
 function networkUsers(
   server: Server,

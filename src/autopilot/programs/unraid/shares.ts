@@ -66,9 +66,9 @@ export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): st
 }
 
 /**
- * Finds Unraid paths that reach the same files under two names, and maps each duplicate to the path that contains it.
- * The same folder on two disks is not a duplicate. Of two equivalent paths, the merged one (/mnt/user) is kept, because
- * it shows more files.
+ * Finds Unraid paths that reach the same files, such as /mnt/user/appdata and /mnt/cache/appdata. Maps each redundant
+ * path to the path that covers it, and prefers /mnt/user because that shows more files. The same folder on two
+ * different disks is not redundant.
  */
 export function duplicatePaths(paths: readonly string[]): Map<string, string> {
   const rank = (path: string): number => MERGED.toReversed().indexOf(split(path)!.mount)

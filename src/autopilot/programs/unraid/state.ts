@@ -85,8 +85,8 @@ function diskOf(slot: string, values: IniSection): Disk {
 }
 
 /**
- * True for an Unraid slot without a disk. An unused parity slot is marked as disabled, but in a data slot that status
- * means an emulated disk.
+ * True for an Unraid array slot with no disk assigned. Unraid reports an unused parity slot as disabled. A disabled
+ * data slot is not empty: its disk is being emulated from parity.
  */
 function isEmptySlot({id, status, type}: Disk): boolean {
   return status === 'DISK_NP' || (status === 'DISK_NP_DSBL' && type === 'Parity' && id === '')

@@ -19,8 +19,8 @@ import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
 
 /**
- * The resource kinds that a recovery may update, because they always exist or their lists only grow. Existing resources
- * of other kinds are never changed.
+ * The kinds of resources that a recovery may modify if they already exist. They either always exist, or the recovery
+ * only adds entries to them. Existing resources of other kinds are never changed.
  */
 const UPDATED_KINDS: ReadonlySet<string> = new Set(['acl', 'cluster', 'firewall', 'lxc', 'node', 'pool', 'vm'])
 const BUILT_IN: ReadonlySet<string> = new Set([
@@ -38,9 +38,10 @@ const BUILT_IN: ReadonlySet<string> = new Set([
 const INDIVISIBLE_KINDS: ReadonlySet<string> = new Set(['backup-job', 'realm', 'storage', 'token'])
 
 /**
- * Applies as many resources as possible: one that is refused or fails does not stop the others. Safe to repeat. Fails
- * only if the run is interrupted or the cluster stops answering.
- * @param settings `staged` must outlive the process (`stagedRecords`), or a resumed run cannot finish a network change
+ * Restores as many cluster resources as possible: one that is refused or fails does not stop the others. Safe to
+ * repeat. Fails only if the run is interrupted or the cluster stops answering.
+ * @param settings its `staged` store must be persistent (see `stagedRecords`), so that a resumed run can finish a
+ * pending network change
  */
 export function applyLeniently(
   pve: Pve,
@@ -55,8 +56,8 @@ export function applyLeniently(
     for (const {kinds} of STAGES)
       yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
     if (toSwitchOn !== undefined) {
-      // Enable the firewall only if all of its rules and options were restored, because the lock-out check assumed
-      // that.
+      // Enable the firewall only if all of its rules and options were restored. The earlier check that it will not lock
+      // the user out assumed the complete rule set.
       const isComplete = desired.filter(isHostFirewall).every((resource) => !run.incomplete.has(keyOf(resource)))
       if (isComplete) yield* await run.apply([toSwitchOn])
       else run.note(toSwitchOn, firewallStaysOff('some of its rules are missing'))
@@ -98,7 +99,7 @@ class LenientRun {
     this.manual.push({subject: titleOf(resource), ...note})
   }
 
-  /** Applies the resources of one stage together, and one by one if that fails. */
+  /** Applies a group of cluster resources together. If that fails, applies them one by one. */
   async apply(wanted: readonly Desired[]): Promise<Result<void, Failure>> {
     const accepted = await this.accepted(wanted)
     if (accepted.isErr()) return err(accepted.error)
@@ -118,8 +119,8 @@ class LenientRun {
     const {hint, message} = result.error
     if (this.options.signal?.aborted === true) return err(result.error)
     if (others.length > 0) return this.applyEach(accepted.value)
-    // Add a failing storage as disabled. Proxmox VE then does not contact its server, and jobs and permissions can
-    // still refer to it.
+    // If a storage cannot be added, add it as disabled. Proxmox VE then does not contact its server, and jobs and
+    // permissions can still refer to it.
     if (first.kind === 'storage' && first.patch({})['disable'] !== '1') {
       this.note(first, disabledStorage(first, message))
       return this.apply([overriding(first, {disable: '1'})])
@@ -140,8 +141,8 @@ class LenientRun {
   }
 
   /**
-   * Removes the resources and settings that the apply engine would refuse, until the rest is consistent. Returns the
-   * changes in dependency order.
+   * Removes the cluster resources and settings that cannot be applied, repeating until the rest is consistent. Returns
+   * the remaining changes in dependency order.
    */
   private async accepted(wanted: readonly Desired[]): Promise<Result<Desired[], Failure>> {
     if (wanted.length === 0) return ok([])
@@ -168,7 +169,10 @@ class LenientRun {
     return isStable ? ok(next) : this.accepted(next)
   }
 
-  /** Reduces a resource to the settings that can be applied, which may be all, some or none of them. */
+  /**
+   * Removes the settings of a cluster resource that cannot be applied. Returns undefined if the resource must be
+   * skipped entirely.
+   */
   private reduced(resource: Desired, report: ResourceReport): Desired | undefined {
     const {kind} = resource
     if (report.action === 'create' && isGuest(resource)) {
@@ -177,8 +181,8 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // An earlier attempt may have created the resource without a missing reference. A resumed run reports that with the
-    // same message.
+    // If a resource refers to something that does not exist, an earlier attempt may have created it without that
+    // reference. Report it the same way again, instead of as "already exists".
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
@@ -197,7 +201,8 @@ class LenientRun {
     }
 
     this.note(resource, {message: `is restored with an incomplete ${key}: ${message}`})
-    // Drop only the missing references: a notification matcher keeps its other targets, and a user their other groups.
+    // Drop only the references to things that do not exist. For example, a user stays in their other groups if one
+    // group is missing.
     const references = kindOf(resource).references?.(resource.id, settings) ?? []
     const missing = references.find((target) => target.key === key && message === `${titleOf(target)} does not exist`)
     const items = splitList(settings[key])

@@ -16,7 +16,10 @@ export interface CheckNotes {
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0)
 
-/** Compares the free space of each storage and the memory of each node with the sum of their guests. */
+/**
+ * Checks that each storage has enough free space, and each node enough memory, for the guests that will be restored
+ * there.
+ */
 export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}: Target): CheckNotes {
   const findings: CheckNotes = {problems: [], warnings: []}
   for (const node of nodes) {
@@ -71,8 +74,9 @@ const TO_CONFIGURE: readonly (readonly [string, string])[] = [
 ]
 
 /**
- * Checks the login's privileges. Missing privileges for restoring guests are problems; without the others, only some
- * settings are not restored. Fails with the failure of the permissions request.
+ * Checks the privileges of the Proxmox user or token. Missing privileges for restoring guests block the recovery. Other
+ * missing privileges only cause a warning that some settings will not be restored. Fails if the permissions request
+ * fails.
  */
 export function checkPrivileges(reader: ClusterReader, login: string): ResultAsync<CheckNotes, Failure> {
   const missing = (needs: typeof TO_RESTORE, effect: string) =>

@@ -11,8 +11,8 @@ import {applyPatch, splitList, type Settings, type Value} from '../../../domain/
 import type {SavedResource} from './saved.js'
 
 /**
- * Converts saved resources for the apply engine. Resources with the same ID are merged, and lists keep all of their
- * current items.
+ * Converts exported cluster resources to the input of the `apply` engine. Resources with the same ID are merged. List
+ * settings keep the items that the new cluster already has.
  */
 export function toDesired(resources: readonly SavedResource[]): Desired[] {
   const byKey = new Map<string, SavedResource>()
@@ -34,7 +34,8 @@ export function toDesired(resources: readonly SavedResource[]): Desired[] {
 }
 
 /**
- * Adds the list items that only `others` has. Existing firewall rules stay first, so that they keep their precedence.
+ * Merges the list settings of two versions of a resource, by adding the items that only `others` has. The cluster's
+ * existing firewall rules stay first, so that they keep their precedence.
  */
 function withItemsOf(kind: string, settings: Settings, others: Settings, position: 'first' | 'last'): Settings {
   function merged(key: string, value: Value, other: Value): Value {
@@ -50,8 +51,8 @@ function withItemsOf(kind: string, settings: Settings, others: Settings, positio
     if (kind !== 'firewall' || type === 'option' || type === 'alias') return value
     const item = decodeItem(value)
     const identify = type === 'ipset' ? memberAddress : ruleText
-    // The apply engine adds a firewall rule disabled, and then enables it. If it was killed in between, do not add the
-    // rule a second time.
+    // A firewall rule is first added as disabled, and then enabled. If an earlier attempt was killed in between,
+    // recognize the disabled rule so that it is not added twice.
     const unfinished = position === 'first' && type !== 'ipset' ? item.rows.map((row) => ({...row, enable: '0'})) : []
     const known = new Set([...item.rows, ...unfinished].map((row) => identify(row)))
     const added = decodeItem(other).rows.filter((row) => !known.has(identify(row)))

@@ -26,7 +26,10 @@ export interface MissingResource {
 /** Matches the PCI classes that the node itself may depend on: storage controllers, network cards and bridges. */
 const VITAL_PCI_CLASS = /^0x0[126]/
 
-/** Returns what the node lacks for one line of a saved configuration, if anything. */
+/**
+ * Checks one line of a guest's saved configuration. Returns the device, folder or file that it needs and the new node
+ * lacks, if any.
+ */
 export async function missingResourceOf(
   type: GuestType,
   key: string,
@@ -52,7 +55,8 @@ export async function missingResourceOf(
   const {kind, storage, volume} = savedDisk(type, key, value)
   if (kind === 'cdrom' && isIsoVolume(volume)) return missingVolumes([volume], host)
   if (storage !== undefined || !volume.startsWith('/')) return undefined
-  // Drop a disk that is passed through by an unstable name: on new hardware, /dev/sdb can be the system disk.
+  // Do not restore a passthrough disk that has an unstable name such as /dev/sdb. On new hardware, that name could be
+  // the system disk.
   if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume))
     return {reason: `${volume} may now be another disk`}
   return missingPath(volume, host)
@@ -107,7 +111,8 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
     return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing`}
   }
 
-  // A saved configuration has only the PCI address, and new hardware can have any device at that address.
+  // The guest's saved configuration has only the PCI address, and new hardware can have a different device there. Do
+  // not pass it through if the node may need it.
   for (const address of addresses.split(';')) {
     const devices = pciDevices(address, host)
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}

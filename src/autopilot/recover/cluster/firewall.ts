@@ -20,7 +20,10 @@ export interface Client {
   readonly addresses: readonly string[]
 }
 
-/** Splits the firewalls of the cluster and its nodes into the items that guests refer to, and the rules and options. */
+/**
+ * Plans to restore the cluster and node firewalls in two parts. Aliases, IP sets and security groups come first,
+ * because guests refer to them. Rules and options come after the guests.
+ */
 export function planHostFirewalls(
   {network, nodes, saved, target}: Translation,
   client: Client,
@@ -60,9 +63,10 @@ export function firewallStaysOff(reason: string): Note {
 }
 
 /**
- * Returns how the saved firewall could lock the user out, if it could. Proxmox VE accepts the web interface and SSH
- * from the node's own network, after the user's rules and before the policy (`enable_host_firewall` in PVE::Firewall).
- * The alias `local_network` replaces that network.
+ * Returns why the saved firewall rules could lock the user out, or undefined if they cannot.
+ * Proxmox VE has a built-in rule that allows the web interface and SSH from the node's own network, or from the alias
+ * `local_network` if that is defined. The user's rules take precedence over it, but the default policy does not (see
+ * `enable_host_firewall` in PVE::Firewall).
  */
 function lockOutRisk(
   cluster: Settings,
@@ -93,7 +97,8 @@ function lockOutRisk(
 }
 
 /**
- * True if a rule could block the web interface or SSH. Its source is ignored, because addresses have probably changed.
+ * True if a firewall rule could block the web interface or SSH. The rule's source address is ignored, because addresses
+ * have probably changed in the new cluster.
  */
 function canBlockAccess(rule: Row): boolean {
   const {action, enable, macro, proto = 'tcp', type} = rule

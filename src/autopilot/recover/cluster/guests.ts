@@ -62,7 +62,8 @@ export function bridgesOf(guest: SavedGuest): string[] {
 }
 
 /**
- * Decides where and how one guest is restored. A guest that cannot be restored is `blocked`, which is not a failure.
+ * Decides where and how one guest is restored. If it cannot be restored, the plan has the state `blocked`, and no error
+ * is returned.
  */
 export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync<PlannedGuest, Failure> {
   const {type, vmid} = guest
@@ -126,7 +127,7 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
     if (guest === undefined) return ok(undefined)
     const config = yield* reader.object(`${guestPath(guest)}/config`)
-    // The existing guest may be this one, if the task of a killed run is still restoring it.
+    // The guest with this VMID may be the one being recovered, if the restore task of a killed run is still running.
     const isRestoring = guest.type === saved.type && isPlaceholder(config)
     const isSame = isRestoring || (guest.type === saved.type && isSameGuest(saved.type, valuesOf(saved), config))
     return ok({guest, isRestoring, isSame})
@@ -134,8 +135,8 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
 }
 
 /**
- * True for the placeholder configuration of a running restore. A restore reserves its VMID with a lock, which
- * `restore_vma_archive` in qemu-server replaces with `memory: 128` while it copies.
+ * True if a guest's configuration is the placeholder that Proxmox VE writes while restoring it. At first it has only a
+ * `create` lock. While a VM's disks are copied, it has only `memory: 128` (see `restore_vma_archive` in qemu-server).
  */
 function isPlaceholder({digest: _digest, ...config}: Readonly<Record<string, unknown>>): boolean {
   return config['lock'] === 'create' || (Object.keys(config).length === 1 && Number(config['memory']) === 128)
@@ -145,7 +146,8 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
   async function hasVolume(volume: string): Promise<boolean> {
     const storage = storageOf(volume) ?? ''
     if (!node.storages.some((state) => state.storage === storage)) {
-      // The files of a storage that is not created yet cannot be listed. They are checked when it exists.
+      // If the recovery has not created the storage yet, its files cannot be listed. Assume that the file exists, and
+      // check again once the storage does.
       const planned = settingsOf(storages.resources, 'storage', storage)
       return planned !== undefined && planned['disable'] !== '1'
     }
@@ -175,7 +177,8 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     manual.push({subject, message: `is restored without ${key}: ${lack.reason}`, hint})
   }
 
-  // vzdump skips an unused EFI disk, but the restore keeps its line, and a VM does not start with a missing volume.
+  // Drop an unused EFI disk from the configuration. vzdump does not back it up, and the restored VM would not start
+  // with a reference to a missing volume.
   if ('efidisk0' in values && values['bios'] !== 'ovmf') {
     without.push('efidisk0')
     manual.push({subject, message: 'is restored without efidisk0: it is only used and backed up with bios: ovmf'})

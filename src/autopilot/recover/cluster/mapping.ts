@@ -6,7 +6,7 @@ import type {NameMapping, MappedKind} from './types.js'
 
 export type Names = Readonly<Record<MappedKind, readonly string[]>>
 
-/** The replacements that the user has chosen, by old name. */
+/** The new storage, bridge and node names that the user has chosen with `--map`, by old name. */
 export type UserMap = Readonly<Record<MappedKind, ReadonlyMap<string, string>>>
 
 export const CHOSEN = 'chosen with --map'
@@ -56,7 +56,7 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
 
 const listOf = (names: readonly string[]): string => [...new Set(names)].sort().join(', ') || 'none'
 
-/** The new node of each old node. */
+/** Maps each node of the old cluster to the node that replaces it. */
 export interface NodeMap {
   readonly mapping: readonly NameMapping[]
   /** Returns the new node for an old one. For an unknown or empty name, that is the node with the most memory. */
@@ -64,8 +64,8 @@ export interface NodeMap {
 }
 
 /**
- * Maps old nodes to new ones. A node whose name still exists keeps it, and the others are spread over the nodes with
- * new names.
+ * Maps the old cluster's nodes to the new ones. A node is matched by name if possible. The remaining old nodes are
+ * distributed over the new nodes that had no match.
  */
 export function mapNodes(
   old: readonly string[],

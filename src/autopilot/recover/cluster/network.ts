@@ -57,8 +57,8 @@ export function overlaps(first: string, second: string): boolean {
 }
 
 /**
- * Plans the interfaces of the new nodes. It only adds interfaces. Guests change to another network only from the old management
- * bridge to the new one, or with `--map`.
+ * Plans the network interfaces of the new nodes. Interfaces are only added, never changed. Guests keep their bridge,
+ * except that those on the old management bridge move to the new one, or as `--map` specifies.
  */
 export class NetworkPlan {
   readonly mapping: NameMapping[] = []
@@ -71,7 +71,8 @@ export class NetworkPlan {
     private readonly nodes: NodeMap,
     private readonly chosen: ReadonlyMap<string, string>,
   ) {
-    // If several old nodes have the same interface, use the settings of the node that keeps its name.
+    // If several old nodes with the same interface are merged into one new node, prefer the settings of the old node
+    // that has the same name.
     const isKept = (name: string) => Number(nodes.of(name).name === name)
     const oldNodes = [...new Set(ofKind(saved, 'interface').map(({id}) => nodeOf(id)))]
     for (const oldNode of oldNodes.sort((a, b) => isKept(b) - isKept(a))) {
@@ -82,8 +83,8 @@ export class NetworkPlan {
   }
 
   /**
-   * The interfaces to create. Those from an earlier attempt are included, because the network may not have been
-   * reloaded yet.
+   * Returns the network interfaces to create. Those created by an earlier attempt are included, because the network
+   * configuration may not have been reloaded yet.
    */
   resources(): SavedResource[] {
     return [...this.#planned].flatMap(([node, interfaces]) =>
@@ -143,8 +144,8 @@ export class NetworkPlan {
   }
 
   /**
-   * Returns an unused name for a bridge. The bridge's comment lets a resumed run recognize the one that it has already
-   * created.
+   * Returns an unused name for a bridge that has to be renamed. If an earlier attempt has already created that bridge,
+   * it is recognized by its comment and reused.
    */
   private freeName(node: TargetNode, old: string): string {
     const all = this.allOn(node)
@@ -167,14 +168,17 @@ export class NetworkPlan {
       this.note(node, name, `does not get its address ${networksOf(settings).join(' and ')} back`)
   }
 
-  /** Plans a bridge, bond or VLAN without the ports and addresses that the node cannot give it. */
+  /**
+   * Plans to recreate a bridge, bond or VLAN. Ports and addresses that are missing or already in use on the new node
+   * are left out.
+   */
   private add(oldNode: string, oldName: string, name: string): string {
     const node = this.nodes.of(oldNode)
     const old = this.interfacesOf(oldNode).get(oldName)
     if (this.plannedOn(node).has(name) || (old === undefined && node.interfaces.has(name))) return name
     const isOvs = old?.['type'] === 'OVSBridge'
-    // Drop raw lines and methods, which the API cannot write, and the gateway, which would redirect the node's own
-    // traffic.
+    // Drop the interface's raw options and method, which the API cannot set. Also drop its gateway, which would
+    // redirect the node's own traffic.
     const unwritable = Object.keys(old ?? {}).filter((key) => /^(gateway|options|method)6?$/.test(key))
     const patch: Record<string, string | null> = Object.fromEntries(unwritable.map((key) => [key, null]))
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)
@@ -204,7 +208,10 @@ export class NetworkPlan {
     return name
   }
 
-  /** True if `owner` can have this port. A bond or VLAN that serves as the port is planned too. */
+  /**
+   * True if a network port is available for the bridge or bond `owner`. If the port is itself a bond or VLAN, its
+   * creation is planned too.
+   */
   private claim(oldNode: string, port: string, owner: string): boolean {
     const node = this.nodes.of(oldNode)
     const all = this.allOn(node)

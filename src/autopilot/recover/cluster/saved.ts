@@ -9,7 +9,10 @@ import {kindNamed} from '../../../services/resource/stages.js'
 import {parseExport} from '../../../services/resource/stored-export.js'
 import type {Note} from './types.js'
 
-/** A resource with its settings under their API names. It cannot express a deletion, a secret source or a power state. */
+/**
+ * An exported cluster resource, with its settings under their API names. Unlike the input of `apply`, it cannot request
+ * a deletion, read a secret or start a guest.
+ */
 export interface SavedResource extends ResourceId {
   readonly settings: Settings
 }
@@ -28,8 +31,9 @@ export function patched(resource: SavedResource, patch: Patch): SavedResource {
 }
 
 /**
- * Reads a stored export, which anyone with access to the destination may have forged. Invalid documents become notes.
- * Fails with `check-failed` if the export as a whole is malformed.
+ * Parses and validates a stored export of the cluster's configuration, because anyone with access to the destination
+ * may have forged it. Invalid resources are skipped with a note for the user. Fails with `check-failed` if the export
+ * as a whole is malformed.
  */
 export function readSaved(
   files: ReadonlyMap<string, string>,

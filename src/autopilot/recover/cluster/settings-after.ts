@@ -45,8 +45,8 @@ function addAcl(acl: SavedResource, translation: Translation, restored: Restored
     return
   }
 
-  // Never change the permissions of the recovery's own login. Even an added role can take rights away, because roles on
-  // a path replace the inherited ones.
+  // Never change the permissions of the user or token that runs the recovery. Even adding a role can remove rights,
+  // because the roles on a path replace the inherited ones.
   const [user = ''] = login.split('!')
   const groups = splitList(settingsOf(present, 'user', user)?.['groups']).map((group) => `group ${group}`)
   const own = [`token ${login}`, ...(user === 'root@pam' ? [] : [`user ${user}`, ...groups])]
@@ -74,14 +74,15 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
     return
   }
 
-  // A forged export must not make the node run a script.
+  // Drop the hook script and directories from restored backup jobs, so that a forged export cannot make the node run a
+  // script.
   const job = selection.without(saved, ['script', 'dumpdir', 'tmpdir'], 'files of the old node are not restored')
   const fleecing = textOf(job.settings, 'fleecing').replace(
     /(?<=storage=)[^,]+/,
     (name) => storages.rename(name) ?? name,
   )
-  // Turn off pruning in restored backup jobs. Backups of incompletely restored guests would displace those from before
-  // the disaster.
+  // Turn off pruning in restored backup jobs. Otherwise, new backups of incompletely restored guests could push out the
+  // good backups from before the disaster.
   const definition = settingsOf([...target.present, ...all], 'storage', storage)
   const prunes =
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))

@@ -25,8 +25,8 @@ export class Selection {
   readonly manual: Note[] = []
 
   /**
-   * Adds a resource, unless it contains a secret that the export lacks. Without its secret, a realm would lose its
-   * second factor.
+   * Adds a resource to the recovery, unless it has a secret that is missing from the export. Restoring it without the
+   * secret could be unsafe: an authentication realm would lose its second factor.
    */
   add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {
@@ -67,13 +67,17 @@ function hadSecret({kind, settings}: SavedResource): boolean {
   return kind === 'metric-server' && sendsHttp
 }
 
-/** The settings that must exist before the guests, except interfaces, storages and the firewall. */
+/**
+ * Returns the cluster settings to restore before the guests. Network interfaces, storages and the firewall are planned
+ * separately.
+ */
 export function settingsBefore(translation: Translation): Selection {
   const {nodes, saved, storages} = translation
   const selection = new Selection()
   const isKept = ({id}: SavedResource) => Number(nodes.of(id).name === id)
   for (const node of ofKind(saved, 'node').sort((a, b) => isKept(b) - isKept(a))) {
-    // The new node keeps its own DNS settings, and has other network cards.
+    // Do not restore a node's DNS and Wake-on-LAN settings: the new node has its own DNS settings and different network
+    // cards.
     const own = patched(node, {nameserver: null, search: null, wakeonlan: null})
     const acme = Object.keys(own.settings).filter((key) => key.startsWith('acme'))
     selection.add({...selection.without(own, acme, 'ACME accounts are not exported'), id: nodes.of(node.id).name})
@@ -105,7 +109,8 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
     return
   }
 
-  // The installer has set up root@pam. An old `enable` or `expire` must not lock it.
+  // Do not restore the `enable` and `expire` settings of root@pam, because old values could lock the user out of the
+  // new installation.
   selection.add(id === 'root@pam' ? patched(resource, {enable: null, expire: null}) : resource)
   if (id === target.login || id === user || id === 'root@pam') return
   if (kind === 'token')

@@ -12,22 +12,30 @@ export interface StoragePlan {
   readonly resources: readonly SavedResource[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
-  /** Where volumes of an old storage go on a node. Undefined if the node has no storage for the content type. */
+  /**
+   * Chooses the storage on a new node for guest disks that were on the storage `old`. Undefined if the node has no
+   * storage for that content type.
+   */
   place(old: string, node: TargetNode, content: string): NameMapping | undefined
-  /** The name that jobs, pools and permissions use instead of an old one. Undefined if there is none. */
+  /**
+   * Returns the storage that replaces an old one in restored jobs, pools and permissions. Undefined if there is none.
+   */
   rename(old: string): string | undefined
 }
 
 const POOL_TYPES: ReadonlySet<string> = new Set(['lvm', 'lvmthin', 'zfspool'])
 const SERVER_TYPES: ReadonlySet<string> = new Set(['cifs', 'nfs', 'pbs'])
 
-/** The pool of a storage in the form of `TargetNode.pools`. */
+/** Returns the ZFS dataset, volume group or thin pool behind a storage, in the format of `TargetNode.pools`. */
 function poolOf(settings: Settings): string {
   const names = ['pool', 'vgname', 'thinpool'].flatMap((key) => settings[key] ?? [])
   return `${textOf(settings, 'type')} ${names.join('/')}`
 }
 
-/** Decides which storages are created again, and where the volumes of the others go. Existing storages never change. */
+/**
+ * Decides which of the old cluster's storages are recreated, and which storages replace the others. Existing storages
+ * are never changed.
+ */
 export async function planStorages(
   saved: readonly SavedResource[],
   target: Target,
@@ -58,8 +66,8 @@ export async function planStorages(
       continue
     }
 
-    // Check that the disk of a directory storage is mounted. Otherwise its folder would be created on the system disk,
-    // and backups would fill that.
+    // Check that the disk of a directory storage is mounted. Otherwise Proxmox VE would create the folder on the system
+    // disk, and backups would fill that disk.
     const path = textOf(old.settings, 'path')
     const isFolder = type === 'dir' && old.id !== 'local'
     const hasFolder = isFolder ? await pathExists(hosts[0]?.name ?? '', path) : true
@@ -90,8 +98,8 @@ export async function planStorages(
     return isOnNode && hasPool && splitList(planned['content']).includes(content)
   }
 
-  // Chooses a replacement storage. Free space and newly created storages are not the first criteria, so that a resumed
-  // run makes the same choice.
+  // Chooses a replacement for a storage that is not usable on the new node. The ranking ignores free space and does not
+  // favor storages that the recovery has just created, so that a resumed run makes the same choice.
   function substitute(node: TargetNode, content: string): string | undefined {
     const isOld = ({storage}: StorageState) =>
       !storage.startsWith('local') && settingsOf(saved, 'storage', storage) !== undefined

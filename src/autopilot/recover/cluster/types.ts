@@ -24,7 +24,10 @@ export interface Note {
 
 export type MappedKind = 'bridge' | 'node' | 'storage'
 
-/** A node, storage or bridge of the old cluster, and its replacement. `--map KIND:FROM=TO` gives the same result. */
+/**
+ * A node, storage or bridge of the old cluster, and its replacement in the new one. The user can set it with `--map
+ * KIND:FROM=TO`.
+ */
 export interface NameMapping {
   readonly kind: MappedKind
   readonly from: string
@@ -39,9 +42,9 @@ export interface GuestPlan {
   readonly reason?: Note
   /** The node to restore to, or the node that has the guest. */
   readonly node: string
-  /** The target of every storage that has a disk of the guest, by its old name. */
+  /** Maps each old storage that had a disk of the guest to the storage that the disk is restored to. */
   readonly storages: Readonly<Record<string, string>>
-  /** The bridges that are replaced, by their old names. */
+  /** Maps the guest's old network bridges to the new ones, where they differ. */
   readonly bridges: Readonly<Record<string, string>>
   /** Configuration keys to leave out, because the node lacks the device, folder or file. */
   readonly without: readonly string[]
@@ -63,7 +66,9 @@ export interface ClusterPlan {
 }
 
 export interface SettingsResult {
-  /** Titles of the resources that have their saved settings, whether or not this call changed them. */
+  /**
+   * Display names of the cluster resources that now match their saved settings, including those that needed no change.
+   */
   readonly back: readonly string[]
   /** The resources and settings that could not be restored. */
   readonly manual: readonly Note[]

@@ -9,15 +9,18 @@ import {copyTargets, destinationsOf, type Target} from '../../settings/target.js
 import {accessTo} from '../access.js'
 import type {Locations} from '../locations.js'
 
-/** A way in which an attacker could, or might, bypass the server that refuses deletion. */
+/**
+ * A way in which an attacker may be able to delete the backups on an immutable destination, such as another login to
+ * its server.
+ */
 export interface Bypass {
   readonly reason: string
   readonly isUncertain?: true
 }
 
 /**
- * Searches the config file and the cluster for other logins that reach the server of an immutable destination. A
- * deletion probe tests only one login.
+ * Searches the config file and the cluster for other logins that give access to the server of an immutable destination.
+ * An attacker could use them to delete backups, and the immutability test covers only the destination's own login.
  */
 export class BypassFinder {
   /**
@@ -41,7 +44,10 @@ export class BypassFinder {
     return reach
   }
 
-  /** Returns another way for an attacker to reach the server of a replica, or undefined if none is known. */
+  /**
+   * Returns a way in which an attacker could reach the server that stores a backup, other than through the
+   * destination's own login. Undefined if none is known.
+   */
   bypass({destination}: Target, replica: Receipt): Bypass | undefined {
     const {autopilot, locations} = this
     const {guests, nodes, storages} = locations.cluster
@@ -50,7 +56,8 @@ export class BypassFinder {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // An address on this machine may be a tunnel to the location that the config file names.
+    // If the destination's address is on this machine but the config file says that it is elsewhere, assume that the
+    // address is a tunnel.
     const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
@@ -82,8 +89,8 @@ export class BypassFinder {
     )
     if (other !== undefined) return {reason: `the login of ${other.name} reaches the server of ${name}`}
 
-    // The cluster could host the server without that being visible, because the API does not report the addresses of
-    // most guests.
+    // The backup server could be running in one of the cluster's guests. That cannot be ruled out, because the API does
+    // not report the addresses of most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
       reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set place for this copy`,

@@ -18,26 +18,35 @@ import {BypassFinder} from './reach.js'
 
 const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected disk'
 
-/** A replica that an attacker could not delete. */
+/** A backup that an attacker could not delete. */
 interface SurvivingReplica {
   readonly target: Target
   readonly receipt: Receipt
-  /** Why it is not certain that the replica would survive. */
+  /** Why it is not certain that the backup would survive an attack. */
   readonly doubt?: string | undefined
 }
 
-/** A replica that would survive an attack, or the reason why a destination does not protect it. */
+/** A backup that would survive an attack, or the reason why a destination does not protect it. */
 type Outcome = SurvivingReplica | {readonly problem: string}
 
-/** A config from which `recover` could start: a surviving bundle that can be opened, or a kit that contains the config. */
+/**
+ * A source of the config file for `recover` after an attack: a surviving recovery bundle that can be decrypted, or a
+ * printed recovery kit that contains the config.
+ */
 interface RecoverySource {
   readonly name: string
-  /** The advice on how to update this bundle or kit. */
+  /** The advice on how to update this recovery bundle or printed recovery kit. */
   readonly update: string
-  /** True if a recovery kit has the logins of the Proxmox storages, or leads to them. */
+  /**
+   * True if a printed recovery kit contains the credentials of the Proxmox storages, or gives access to a recovery
+   * bundle that does.
+   */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
-  /** The names of the targets that a recovery would search. Undefined if an earlier version has not recorded them. */
+  /**
+   * The copies (such as `db@usb`) that a recovery would know about from this config. Undefined if it was saved by an
+   * earlier version that did not record them.
+   */
   readonly targets: readonly string[] | undefined
 }
 
@@ -59,8 +68,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // If backups go to a folder, the recovery kit contains the config itself whenever a backup server could survive the
-  // loss of that folder.
+  // Folder destinations can be used for printing a recovery kit too. Such a kit includes the config file itself if
+  // backups on a backup server could outlive that folder.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -121,7 +130,7 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
   const inBundles = bundles.flatMap(({receipt, target}): RecoverySource[] => {
     const {backup, name} = target.destination
     const hasKit = kits.some(({destination}) => destination === name)
-    // An encrypted bundle has the passwords of all destinations.
+    // A recovery bundle on an encrypted destination contains the passwords of all destinations.
     const hasPasswords = isEncrypted(backup)
     if (hasPasswords && !hasKit) return []
     const update = `to update it: homelab autopilot backup copy --to ${name}`
@@ -133,7 +142,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
       name: 'the recovery kit',
       update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Only a kit without a destination is known to have all current passwords.
+      // Only a standalone recovery kit, which does not point to a destination, is known to contain all current
+      // passwords.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -152,14 +162,15 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns the newest replica on each disconnected disk: the disk that was connected last, if it is offline now, and the
- * disks in rotation with it.
+ * Returns the newest backup on each disconnected disk of a destination, where an attacker cannot reach it. This covers
+ * the last used disk if it is offline now, and the other disks that are rotated with it.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot
   const {backup, name} = target.destination
   const {address = '', failure} = catalog.scan(target) ?? {}
-  // An offline share or server gives no protection, because the same credentials work again once it is back.
+  // Only a disconnected local disk counts. An offline share or server does not protect against an attacker, because the
+  // stolen credentials work again once it is back.
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(THIS_MACHINE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
@@ -170,7 +181,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (last !== undefined) outcomes.push({target, receipt: last, doubt: whyUnseen(autopilot, target)})
   const other = catalog.replicasOnOtherMedia(target).find((replica) => isUsable(assess(replica)))?.receipt
   if (other !== undefined) {
-    // Do not count a rotated disk that is overdue. It may have been replaced because it failed.
+    // Do not rely on a rotated disk that has not been connected for too long. It may have failed and been replaced.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation ? undefined : `the other disk of ${name} is overdue, or ${name} has no max_age`
     outcomes.push({target, receipt: other, doubt})

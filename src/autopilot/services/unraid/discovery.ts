@@ -93,8 +93,8 @@ export function dockerService(application: DiscoveredApplication): Found {
 }
 
 /**
- * Discovers the VMs on an Unraid server. Records the folders of their disks now, because a deleted VM can only be
- * restored into known folders.
+ * Discovers the VMs on an Unraid server. It saves the folders of their disks in the settings, because a restore may
+ * write only to known folders, and a deleted VM no longer reveals them.
  */
 function virtualMachines(
   server: string,

@@ -31,8 +31,8 @@ export const unraid: ServiceKind = {
   },
   checks: () => [{type: 'unraid'}],
   finder: {
-    // Exit the discovery script on Unraid: `discoverServer` finds the containers and VMs, so the scripts of other
-    // service types must not run.
+    // On Unraid, end the discovery script here. `discoverServer` finds the containers and VMs, so the generic discovery
+    // must not run as well.
     script: `if [ -f ${STATE_FOLDER}/var.ini ]; then echo "unraid $(uname -n)"; exit; fi`,
     read: (name, address, programs) => discoverServer(name.toLowerCase(), address, programs),
   },

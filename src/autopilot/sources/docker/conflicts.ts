@@ -55,8 +55,8 @@ export function checkNames(
     }
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
-    // A project that the config file selects by name may change its folder, as a Portainer stack does with each
-    // version.
+    // If the config file selects a Compose project by name, a changed folder is no conflict. Portainer moves a stack to
+    // a new folder with each version.
     const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))

@@ -33,7 +33,7 @@ export function createResources(
   })
 }
 
-/** True if a container is part of the recorded application, whether or not it existed at the time of the backup. */
+/** True if a container on the host belongs to the backed-up application, even if it was created after the backup. */
 export function isMember({compose, containers}: ApplicationRecord, {name, project}: Container): boolean {
   return compose === undefined ? containers.some((recorded) => recorded.name === name) : project === compose.name
 }
@@ -46,9 +46,9 @@ export function membersOf(record: ApplicationRecord, {host, programs}: Docker): 
 }
 
 /**
- * Recreates the stopped containers of an application exactly as recorded, without starting them, and returns warnings.
- * Compose could not do that: it would use whatever image a tag names, create new anonymous volumes, and lack the
- * variables of the shell that first ran it. Fails like `post` and `docker`.
+ * Recreates an application's containers exactly as the backup recorded them, without starting them. Returns warnings.
+ * Compose is not used, because it would take whichever image a tag points to now, create new anonymous volumes, and
+ * lack the original shell variables. Fails like `post` and `docker`.
  * @param images the ID on this host for each recorded image ID
  */
 export function recreateContainers(
@@ -59,8 +59,8 @@ export function recreateContainers(
   return safeTry(async function* () {
     const warnings: string[] = []
     let present = yield* membersOf(record, daemon)
-    // Repeat until nothing is outdated, because removing a container also outdates the containers that joined its
-    // network.
+    // Keep removing containers until none differs from the backup. Removing one container also invalidates those that
+    // share its network.
     for (;;) {
       const definitions = yield* readDefinitions(present, daemon)
       const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
@@ -78,7 +78,7 @@ export function recreateContainers(
 
 export type Recreate = typeof recreateContainers
 
-/** True if a container differs from the recorded one, so that a restore must replace it. */
+/** True if an existing container differs from its definition in the backup, so that a restore must replace it. */
 export function isOutdated(
   {image, name, service}: Container,
   definition: Definition,
@@ -103,7 +103,10 @@ function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Do
     .map(() => [`the container ${name} differed from the backup, and was renamed. To delete it: docker rm ${aside}`])
 }
 
-/** Moves a tag to an image, so that a later `docker compose up` does not change the version. Digests and IDs cannot be moved. */
+/**
+ * Points a Docker tag at the restored image, so that a later `docker compose up` keeps that version. Does nothing if
+ * the name is a digest or an ID.
+ */
 function tag(id: string, name: string, daemon: Docker): Async<unknown> {
   const isFixed = name.includes('@') || /^(?:sha256:)?[\da-f]{12,64}$/.test(name)
   return isFixed ? okAsync() : docker(['tag', id, name], daemon)
@@ -134,8 +137,9 @@ function create({definition, image, name}: RecordedContainer, imageId: string, d
 }
 
 /**
- * Applies a step to each container. A container that uses the network or the volumes of another one fails until that one is ready,
- * so failed steps are repeated as long as others succeed. Returns the first failure of a container that never succeeded.
+ * Runs a step for each container, and retries failed ones as long as others succeed. This handles dependencies: a
+ * container that uses another's network or volumes fails until that one is ready. Returns the first failure of a
+ * container that never succeeded.
  */
 export function retryInDependencyOrder<T>(
   containers: readonly T[],

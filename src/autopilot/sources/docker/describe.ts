@@ -32,13 +32,15 @@ const imageSchema = z.object({
 })
 
 /**
- * Returns the metadata file that describes a Docker service in its backup. An unchanged application gives the same
- * bytes. Fails with `not-found` if the application does not exist, and with `refused` if its record would be invalid.
+ * Returns the metadata file that describes a Docker service in its backup. The file is identical as long as the
+ * application is unchanged. Fails with `not-found` if the application does not exist, and with `refused` if the
+ * metadata would be invalid.
  */
 export function describeApplication(service: DockerService, programs: Programs): Async<ReadonlyMap<string, string>> {
   return currentRecord(service, programs).andThen((record) => {
     const text = sortedJson(record)
-    // Validate the record now, so that the problem does not surface only when a restore rejects it.
+    // Validate the application's metadata at backup time. Otherwise a problem would go unnoticed until a restore
+    // rejects it.
     return parseRecord(text).map(() => new Map([[RECORD_FILE, text]]))
   })
 }
@@ -128,7 +130,8 @@ async function imageOf({image: id, imageName: name}: Container, daemon: Docker):
   const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
   const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
   const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
-  // Put the digest from the container's own registry first. The image names that updates create exist in no registry.
+  // List the digest from the image's original registry first. The other digests may belong to local names that updates
+  // have created, which cannot be pulled.
   const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
   const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
   const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))

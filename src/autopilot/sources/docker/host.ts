@@ -13,8 +13,8 @@ import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './recor
 import {PERMIT, type Neighbor, type Target} from './roots.js'
 
 /**
- * Shell script that prints three records for each path: its real path, its kind of content, and whether it has a
- * `PERMIT` file.
+ * Shell script that prints three values for each path: its real path, whether it is empty, a file or a folder with
+ * files, and whether `PATH.homelab-restore` exists (which allows overwriting it).
  */
 const EXAMINE = `for path; do
   path=$(readlink -m -- "$path") || exit
@@ -32,7 +32,7 @@ done`
 
 const EXISTING = `for path; do [ ! -e "$path" ] || printf '%s\\0' "$path"; done`
 
-/** A recorded volume with the settings that it has on the host, or will have once it is created. */
+/** A Docker volume from the backup, with the settings that it has on the host, or will have once it is created. */
 export interface HostVolume extends RecordedVolume {
   readonly exists: boolean
 }
@@ -43,8 +43,8 @@ export function isBindVolume({options}: RecordedVolume): boolean {
 }
 
 /**
- * Returns the recorded volumes as they are on a host, in the same order. Docker's root folder may differ from the
- * recorded one. Fails like `Programs.run`.
+ * Looks up the backup's Docker volumes on a host, in the same order. Their paths can differ from the backup if Docker's
+ * root folder has moved. Fails like `Programs.run`.
  */
 export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Async<HostVolume[]> {
   return safeTry(async function* () {
@@ -65,8 +65,8 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Asy
 }
 
 /**
- * Returns the real path, content and permit of each path on a host, in the same order. The paths do not have to exist.
- * Fails like `Programs.run`.
+ * Inspects paths on a host before a restore. For each, returns its real path, whether it has contents, and whether a
+ * `.homelab-restore` file allows overwriting it. The paths do not have to exist. Fails like `Programs.run`.
  */
 export function inspectPaths(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
   return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
@@ -115,9 +115,10 @@ function isDetached(volume: RecordedVolume): boolean {
 
 /** Describes the containers of other applications. Fails like `Programs.run`. */
 export function neighborsOf(others: readonly Container[], daemon: Docker): Async<Neighbor[]> {
-  // The autopilot may run in a container, whose host name is then the start of its ID.
+  // Recognize the autopilot's own container, if it runs in one. Docker uses the start of the container ID as the host
+  // name.
   const isSelf = (id: string): boolean => daemon.host === undefined && id.slice(0, 12) === os.hostname()
-  // Ignore the temporary database server of a killed restore, because it is removed before any file is replaced.
+  // Ignore a temporary database container left by a killed restore. It is removed before any file is replaced.
   const containers = others.filter(({id, labels}) => !isSelf(id) && !(SCRATCH_LABEL in labels))
   return safeTry(async function* () {
     const volumes = yield* await readVolumes({host: daemon.host, containers}, daemon.programs)

@@ -24,8 +24,8 @@ export function findImage(
 }
 
 /**
- * Makes exactly the recorded image available on a host, and returns its ID there. An image that is missing is pulled by its
- * digest, never by its tag, which may name another version by now. Fails with `not-found` if that is not possible.
+ * Makes the exact Docker image from a backup available on a host, and returns its ID there. A missing image is pulled
+ * by digest, because its tag may point to another version by now. Fails with `not-found` if that is not possible.
  */
 export function obtainImage(image: RecordedImage, host: RemoteHost | undefined, programs: Programs): Async<string> {
   return safeTry(async function* () {

@@ -53,7 +53,7 @@ const definitionSchema = z.object({
 
 const containerSchema = z.object({
   name,
-  /** The Compose service. Absent for siblings and for containers from `docker run`. */
+  /** The name of the container's Compose service. Absent if Compose did not create the container. */
   service: z.optional(name),
   image: imageSchema,
   isRunning: z.boolean(),
@@ -97,7 +97,9 @@ const recordSchema = z.object({
   volumes: z.array(z.object({name, path, driver: reference, options: strings, labels: strings})),
   /** The networks. `definition` is the Engine API request that creates a network. */
   networks: z.array(z.object({name: z.string(), definition: object})),
-  /** The paths in this record that lead through a symbolic link. The backup stores their files under `realPath`. */
+  /**
+   * The application's paths that contain a symbolic link. The backup stores their files under the resolved `realPath`.
+   */
   links: z.array(z.object({path, realPath: path})),
 })
 
@@ -118,7 +120,10 @@ export function sortedJson(value: unknown): string {
   return `${JSON.stringify(value, sortKeys, 2)}\n`
 }
 
-/** Fails with `refused` if the text is not a valid record. The message names the field, but not its value, which may be a secret. */
+/**
+ * Parses the Docker metadata of a backup. Fails with `refused` if it is invalid. The message names the field, but not
+ * its value, which may be a secret.
+ */
 export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
   const checked = recordSchema.safeParse(parseDockerJson(text, z.unknown()).unwrapOr(undefined))
   if (checked.success) return ok(checked.data)
@@ -132,7 +137,10 @@ export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
   })
 }
 
-/** Reads the record of a backup. Returns undefined for an older backup that has none. Fails with `refused` if it is invalid. */
+/**
+ * Reads the Docker metadata (containers, images, volumes) of a backup. Returns undefined for an older backup that has
+ * none. Fails with `refused` if it is invalid.
+ */
 export function readRecord(metadata: Metadata, programs: Programs): Async<ApplicationRecord | undefined> {
   const printed = readMetadataFile(metadata, RECORD_FILE, programs)
   return printed.andThen((text) => (text === '' ? ok(undefined) : parseRecord(text)))
@@ -147,7 +155,7 @@ export function readMetadataFile({folder, host}: Metadata, file: string, program
   return new ResultAsync(programs.run(program, {mostBytes: MAX_RECORD_BYTES}))
 }
 
-/** Returns where the backup stores the files of a path in the record. */
+/** Translates a path that a container uses into the path under which the backup stores its files. */
 export function storedPathOf({links}: Pick<ApplicationRecord, 'links'>, source: string): string {
   return links.find((link) => link.path === source)?.realPath ?? source
 }

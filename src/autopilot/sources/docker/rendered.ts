@@ -30,8 +30,9 @@ type Config = z.infer<typeof configSchema>
 type Service = Config['services'][string]
 
 /**
- * Returns the active services of a project with all variables, env files and includes resolved. Restore tests start these, so they
- * never run Compose on restored files. Returns undefined if the output of Compose has an unknown form.
+ * Returns the active services of a Compose project with all variables, env files and includes resolved. Restore tests
+ * start containers from this result, so that they never run Compose on untrusted restored files. Returns undefined if
+ * Compose's output cannot be parsed.
  */
 export async function renderedServices(
   project: ComposeProject,

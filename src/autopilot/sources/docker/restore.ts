@@ -24,8 +24,9 @@ import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT
 import {rebuildImage, startApplication} from './start.js'
 
 /**
- * Shell script that creates the `PERMIT` files. Errors from a read-only parent folder are ignored, because they matter
- * only if the restore is interrupted.
+ * Shell script that creates a `PATH.homelab-restore` file for each path, which lets a retry overwrite the half-restored
+ * path. Errors such as a read-only parent folder are ignored, because the files matter only if the restore is
+ * interrupted.
  */
 const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
 const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
@@ -59,8 +60,8 @@ interface Survey extends Roots {
 type PrepareCreation = (service: ServiceSettings, metadata: Metadata, programs: Programs) => Async<Recreate>
 
 /**
- * Returns the members of `ServiceFiles` that restore a Docker service in place.
- * @param prepareCreation for a host whose own tools must create the containers
+ * Returns the functions that restore a Docker service in place.
+ * @param prepareCreation overrides how containers are created, for hosts such as Unraid that have their own tools
  */
 export function dockerRestore(
   prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
@@ -80,8 +81,8 @@ export function dockerRestore(
 }
 
 /**
- * Previews a restore from the application's current state, because its record cannot be read without reading the
- * backup.
+ * Previews a restore based on the application's current containers. The backup's own Docker metadata is not used,
+ * because that would require reading the whole backup.
  */
 function preview(context: Context, components: readonly string[]): Async<RestorePreview> {
   return safeTry(async function* () {
@@ -89,7 +90,8 @@ function preview(context: Context, components: readonly string[]): Async<Restore
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // Preview only the paths that are in use now. Only the record inside the backup says what the other paths were for.
+    // Preview only the backed-up paths that the application still uses. Deciding about the others requires the metadata
+    // inside the backup.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -151,7 +153,10 @@ function prepare(
   })
 }
 
-/** Returns the outermost paths among the components of a receipt. The oldest receipts list no components. */
+/**
+ * Returns the top-level paths of a backup, from its list of contents. Very old backups have no such list, so the
+ * service's current paths are used.
+ */
 function outermostPaths(components: readonly string[], {files, programs, service}: Context): Async<readonly string[]> {
   const named = components.filter((name) => name.startsWith('/') && !isWithin(name, METADATA_FOLDER))
   return safeTry(async function* () {
@@ -164,7 +169,10 @@ function outermostPaths(components: readonly string[], {files, programs, service
   })
 }
 
-/** Returns a record for a backup that has none, from the application as it is now and from the names of the stored paths. */
+/**
+ * Reconstructs the Docker metadata for an older backup that has none, from the current containers and the paths in the
+ * backup.
+ */
 function assumedRecord(context: Context, storedPaths: readonly string[]): Async<ApplicationRecord> {
   const {programs, service} = context
   return safeTry(async function* () {
@@ -220,7 +228,7 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
     })
     yield* checkDisks(host, [...chosen.roots.values()], programs)
 
-    // Docker locates its own volumes, so their recorded paths do not matter.
+    // Do not recreate symbolic links for Docker-managed volumes, because Docker decides where those are stored.
     const managed = record.volumes.filter((volume) => !isBindVolume(volume)).map(({path}) => path)
     const links = new Map<string, string>()
     for (const {path, realPath} of record.links.filter((link) => !managed.includes(link.path))) {
@@ -240,7 +248,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // A service whose volume or folder is gone has no list of paths, but may still have containers.
+    // Also check the mounts of existing containers. Listing the service's paths fails if one of its volumes or folders
+    // is gone.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]
@@ -266,7 +275,8 @@ function obtainImages(
         continue
       }
 
-      // A registry may delete old image versions. The backup must stay usable, so the user can tag a substitute image.
+      // A registry may have deleted the image version that the backup needs. The user can then tag a substitute image,
+      // so that the backup can still be restored.
       const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {
@@ -284,7 +294,8 @@ function obtainImages(
 
 function stopContainers(record: ApplicationRecord, daemon: Docker): Async<void> {
   return safeTry(async function* () {
-    // Retry, because a container that manages other containers may start one again while they are being stopped.
+    // Stop the containers repeatedly, because a management container may restart the others while they are being
+    // stopped.
     for (let attempt = 0; attempt < 3; attempt++) {
       const running = (yield* membersOf(record, daemon)).filter((container) => isRunning(container))
       if (running.length === 0) return ok()

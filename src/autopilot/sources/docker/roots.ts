@@ -8,8 +8,9 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * A file named `PATH.homelab-restore` allows a restore to replace a path that it would otherwise keep or refuse. The user can create
- * it. A restore creates it too, so that the next attempt does not keep a path that is only half restored.
+ * Suffix of a file that allows a restore to overwrite a path: `PATH.homelab-restore`. Without it, some paths are
+ * skipped or refused. Users can create the file. A restore creates it too, so that a retry does not skip a
+ * half-restored path.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -21,7 +22,10 @@ const BROAD_FOLDER = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
 /** Matches a path in a Docker volume. The groups are the volume's data folder and its name. */
 export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
 
-/** True for a system path that a restore must not write to just because the backup names it. */
+/**
+ * True for a sensitive system path. A restore needs more than the backup's word to write there, because backups are
+ * untrusted.
+ */
 export function isSensitive(path: string): boolean {
   // Rootless Docker keeps its volumes in a hidden folder.
   const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
@@ -61,9 +65,9 @@ export interface HostState {
 export interface Roots {
   /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
-  /** The paths in the backup that are not restored, except for any `roots` inside them. */
+  /** The paths in the backup that are not restored. The application's own folders inside them are still restored. */
   readonly kept: readonly string[]
-  /** The paths on the host that need a `PERMIT` until the restore is complete. */
+  /** The host paths that get a `.homelab-restore` file while the restore runs, so that a retry may overwrite them. */
   readonly permits: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -82,15 +86,18 @@ function ownPaths(record: ApplicationRecord): string[] {
   return paths.map((path) => storedPathOf(record, path)).filter((path) => !isSystemPath(path))
 }
 
-/** Returns the paths that a restore might replace: the stored paths, and the application's own paths inside them. */
+/**
+ * Returns the paths that a restore might replace: the top-level paths of the backup, and the application's data folders
+ * inside them.
+ */
 export function candidatePaths(record: ApplicationRecord, storedPaths: readonly string[]): string[] {
   const inner = ownPaths(record).filter((path) => storedPaths.some((stored) => isWithin(path, stored)))
   return [...new Set([...storedPaths, ...inner])]
 }
 
 /**
- * Decides which paths of a backup a restore in place replaces. The application's own data is always replaced. A folder that it
- * only reads, such as a media library, is restored only if it is missing or empty. Fails with `refused`.
+ * Decides which paths an in-place restore replaces. The application's own data is always replaced. A read-only mount,
+ * such as a media library, is restored only if it is missing or empty. Fails with `refused`.
  * @param storedPaths the outermost paths of the backup
  */
 export function chooseRoots(
@@ -121,7 +128,7 @@ export function chooseRoots(
   const kept = storedPaths.filter((stored) => !isReplaced(stored))
   const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
   const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
-  // A shared folder inside a restored path is safe if the service excludes it.
+  // Ignore other containers' folders that this service excludes, because the restore does not touch them.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
   const neighbors = state.neighbors.map((neighbor) => ({
     ...neighbor,

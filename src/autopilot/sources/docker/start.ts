@@ -26,11 +26,14 @@ const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
-  /** False if the backup has no record, so that `record` describes the application from before the restore. */
+  /**
+   * False for an older backup without Docker metadata. `record` then describes the application as it was before the
+   * restore.
+   */
   readonly isRecorded: boolean
-  /** The ID on this host for each recorded image ID. Images that must be built again are missing. */
+  /** Maps each image ID in the backup to the ID on this host. Images that must be rebuilt are not included. */
   readonly images: ReadonlyMap<string, string>
-  /** The ID on this host for each recorded image that this restore has rebuilt so far. */
+  /** Maps image IDs in the backup to the IDs of the images that this restore has rebuilt so far. */
   readonly built: Map<string, string>
   readonly recreate: Recreate
 }
@@ -62,8 +65,8 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     // If a container exits immediately, Compose's error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // Compose starts neither sibling containers nor the services of other profiles, so start those separately. A hook
-    // may have stopped everything for the backup.
+    // Start the containers that `compose up` skips: those that Compose did not create, and services of other profiles.
+    // If none was running in the backup, a hook may have stopped them, so start them all.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
@@ -159,8 +162,8 @@ export function rebuildImage(
 }
 
 /**
- * Waits until the restored containers are healthy. Fails with `task-failed`, because `check-failed` would mean that the
- * backup is damaged.
+ * Waits until the restored containers are healthy. Fails with `task-failed`, and not with `check-failed`, which would
+ * mark the backup as damaged.
  */
 function waitUntilHealthy(
   {record, service}: RestoredApplication,
@@ -173,7 +176,7 @@ function waitUntilHealthy(
     let lastStarts = ''
     for (let poll = 0; ; poll++) {
       const containers = (yield* membersOf(record, daemon)).filter(({id}) => ids.includes(id))
-      // Check each container as a separate service, so that each problem names its container.
+      // Check the health of each container separately, so that each problem names its container.
       const problems = containerProblems(
         containers.map(({name, service: key}) => {
           const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false

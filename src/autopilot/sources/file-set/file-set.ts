@@ -39,15 +39,18 @@ export interface FileSetSelection {
   readonly staged?: StagedFiles | undefined
 }
 
-/** Returns why a host cannot offer a `FileSet`, or undefined if it can or is unreachable. */
+/**
+ * Checks that a host has the tools for a file-by-file backup. Returns the problem, or undefined if the tools exist or
+ * the host is unreachable.
+ */
 export async function missingTools(host: RemoteHost | undefined, programs: Programs): Promise<string | undefined> {
   const checked = await runScript({command: 'sh', args: ['-c', REQUIRE_TOOLS], host}, programs, drain)
   return checked.isErr() && checked.error.kind === 'not-supported' ? checked.error.message : undefined
 }
 
 /**
- * Returns the files that `packingProgram` would pack as a `FileSet`, so that a destination can request only the changed
- * ones.
+ * Lists the files to back up individually instead of as one tar archive, so that a destination can request only the
+ * changed ones.
  */
 export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
   const {excludedPaths = [], host, paths, root = '/', staged = {folder: '', paths: []}} = selection
@@ -78,7 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Exclude patterns may remove a whole backed-up path from the list, but never a staged file.
+      // Sanity-check the file list. Exclude patterns can remove a whole backed-up path from it, but never a temporary
+      // file made for this backup, such as a dump.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }

@@ -8,9 +8,9 @@ export const REQUIRE_TOOLS = String.raw`export LC_ALL=C
   { echo 'GNU stat, GNU xargs or gzip is missing' >&2; exit ${UNSUPPORTED}; }`
 
 /**
- * Prints the time, and then one record per file. tar selects the files, so that patterns mean the same as in an archive. It
- * reads no contents when it writes to /dev/null. sed and printf turn its escaped names back into bytes. A file that cannot be
- * found any more is left out with a warning (exit code 1).
+ * Shell script that prints the current time, then one record per file to back up. tar selects the files, so that
+ * exclude patterns work the same as in an archive. It writes to /dev/null, so it reads no contents. sed and printf
+ * unescape its file names. A file that has vanished is skipped with a warning (exit code 1).
  * $0: folder to which the paths are relative, other arguments: selection for tar
  */
 export const LIST = String.raw`${REQUIRE_TOOLS}

@@ -34,9 +34,9 @@ const HEAD = String.raw`${UNPACK}
 printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
 
 /**
- * Shell script that reads the dump $1 completely. It prints `damaged` if a program rejects the dump, and its last
- * bytes. $2 is the name of its format. pg_restore and unzip may be missing or too old, so only their reports of damage
- * count. In pg_dumpall output, each database ends like a complete dump.
+ * Shell script that reads the whole dump $1, whose format is $2. It prints `damaged` if a checking tool rejects the
+ * dump, and then the dump's last bytes. pg_restore and unzip may be missing or too old, so only their explicit damage
+ * reports count. pg_dumpall output needs its own check, because each database in it ends like a complete dump.
  */
 const TAIL = String.raw`${UNPACK}
 case $2 in
@@ -104,7 +104,8 @@ function problemOf({contents: {format, head}, hadFormat}: DumpToCheck, {bytes, w
   if (word !== '') return INCOMPLETE
   if (isEmptyDump(head)) return EMPTY
   if (format !== undefined) return format.isComplete(bytes) ? undefined : INCOMPLETE
-  // Only a short text can be an error message. Other unknown contents may be encrypted, or come from another program.
+  // Treat an unrecognized dump as an error message only if it is short text. Other unknown contents may be encrypted,
+  // or come from another program.
   const isShortText =
     head.length < HEAD_BYTES && !head.includes('\0') && !/^(?:-----BEGIN |age-encryption|Salted__)/.test(head)
   return isShortText && (hadFormat || isErrorMessage(head)) ? NO_DUMP : undefined

@@ -2,15 +2,18 @@
 type Excerpt = string
 
 export interface DumpFormat {
-  /** The name of the format. It is stored in receipts, and selects the program that checks a dump. */
+  /** The name of the dump format. It is stored with each backup, and selects the program that checks the dump. */
   readonly name: string
-  /** False for formats that applications write too, such as archives. */
+  /** True if a file in this format is certainly a database dump. False for general formats such as tar and zip. */
   readonly isDatabaseDump: boolean
   readonly start: RegExp
   isComplete(tail: Excerpt): boolean
 }
 
-/** Returns a test for a closing line. A hook may append several dumps to one file, so no other dump may start after that line. */
+/**
+ * Returns a function that checks that a dump ends with its closing line. A hook may append several dumps to one file,
+ * so no other dump may start after that line.
+ */
 function closedBy(closing: RegExp, opening: RegExp): DumpFormat['isComplete'] {
   return (tail) => {
     const sections = tail.split(closing)

@@ -5,17 +5,20 @@ import {isWithin} from '../../programs/paths.js'
 import type {Component, DumpRecord} from '../../settings/component.js'
 import {hasArchiveName, hasDumpName, matcherOf} from './names.js'
 
-/** The problems that a dump can have. Stored receipts contain these texts, so they must not change. */
+/**
+ * The problems that a dump can have. The records of existing backups contain these exact texts, so they must not
+ * change.
+ */
 const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
 export const EXCLUDED = 'pre writes it to an excluded path'
 export const MISPLACED = 'pre writes it to another folder'
 
 const REMEDY = 'check the command in pre'
-/** A dump that is not written for every backup is stale at this age. That allows for monthly dumps. */
+/** The age at which an occasional dump counts as stale. It is long enough for dumps that are written monthly. */
 const MAX_AGE_SECONDS = 32 * 86_400
 /**
- * How many times a file must be written during the `pre` hook to count as its dump. An application could write it once
- * by coincidence.
+ * The number of backups in which a file must change during the `pre` hook before it counts as that hook's dump. A
+ * single change could be a coincidence.
  */
 const WRITES_TO_CONFIRM = 2
 
@@ -32,7 +35,7 @@ export interface FoundFile {
   readonly modifiedAt: number
 }
 
-/** A file that has changed since the previous backup, and was checked. */
+/** A possible dump file that has changed since the previous backup, and was checked for damage. */
 export interface CheckedDump extends FoundFile {
   readonly name: string
   /** False if the file was written before the `pre` hook started. */
@@ -54,7 +57,8 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
 }
 
 /**
- * Derives a dump record from an older receipt, which does not mark dumps and records only whether `pre` skipped one.
+ * Infers a dump's history from backups made by older homelab versions. Those did not mark files as dumps, and only
+ * noted when the `pre` hook failed to write one.
  */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
@@ -77,7 +81,10 @@ export interface DumpScan {
   readonly isFirstBackup: boolean
 }
 
-/** Returns a component for each dump that was written this time, and for each one that is still expected. */
+/**
+ * Returns a backup entry for each dump that the hook wrote this time, and for each dump that was expected from earlier
+ * backups.
+ */
 export function componentsOf(night: DumpScan): Component[] {
   const {checked, known} = night
   const skipped = new Set(known.filter(({name}) => !checked.some((dump) => dump.name === name)))
@@ -91,8 +98,8 @@ export function componentsOf(night: DumpScan): Component[] {
 }
 
 /**
- * Returns the most similar known dump that is no longer written. The new dump replaces it: it was renamed, or its name
- * contains a weekday or a counter.
+ * Finds the dump from earlier backups that a new dump file replaces: the most similar one that is no longer written.
+ * Names change when a dump is renamed, or contains a weekday or a counter.
  */
 function predecessorOf({isLikely, name}: CheckedDump, skipped: ReadonlySet<KnownDump>): KnownDump | undefined {
   const isSimilar = (other: string): boolean =>
@@ -114,20 +121,21 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // Reset the streak of a dump that reappears after a gap. It may be a weekly dump, which is not expected in every
-  // backup.
+  // If a dump reappears after a gap, restart its count of consecutive backups. It may be a weekly dump, which is not
+  // expected in every backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // Trust a likely dump right away in a first backup, so that a hook that fails in the second backup is noticed.
+  // In a service's first backup, immediately accept a file that looks like a dump. That way, a hook that fails in the
+  // second backup is already noticed.
   const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}
     : {writes, streak: streak < WRITES_TO_CONFIRM ? 0 : streak}
   const format = files.find((file) => file.format !== undefined)?.format
   const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
-  // Track a file only if it is a likely or confirmed dump. Otherwise, deleting an application's own file would be
-  // reported as a loss.
+  // Track a file only if it is probably or certainly a database dump. Otherwise, an application deleting its own file
+  // would trigger a missing-dump alert.
   const paths = isLikely || counts.writes >= WRITES_TO_CONFIRM ? files.map(({path}) => path) : []
   return {
     name,
@@ -143,13 +151,14 @@ function writtenDump(
 }
 
 /**
- * Returns the component for a dump that has not changed. That is a problem unless the dump is written only
- * occasionally.
+ * Returns the backup entry for a dump that the hook did not update this time. That is a problem, unless the dump is
+ * written only occasionally.
  */
 function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
-  // Scripts delete old dated dumps, but a dump with a fixed name should always be there.
+  // A missing dump with a date in its name is normal, because scripts delete old ones. A dump with a fixed name should
+  // always exist.
   const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
   const isCoincidence = writes < WRITES_TO_CONFIRM && (newest === undefined || isOverdue || !hasDumpName(name))
   if (writes === 0 || isCoincidence) return undefined

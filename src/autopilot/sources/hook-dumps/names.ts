@@ -9,7 +9,7 @@ const DUMP_WORD = /dump|backup|export/i
  * Matches files that are never dumps: logs, including rotated ones, and the upload and cache folders of applications.
  */
 const APPLICATION_FILE = /(?:^|[/._-])logs?(?:[/._-]|$)|\.\d{1,3}\.\w+$|(?:^|\/)\.?(?:uploads?|cache|te?mp)\//i
-/** Matches temporary files that are renamed once complete, and the files that backups stage. */
+/** Matches temporary files, such as `*.tmp` and `*.part`, and the autopilot's own staging folders. */
 const TEMPORARY_FILE = /\.(?:te?mp|part|partial|crdownload)$|^\/var\/tmp\/homelab-(?:\d{8}|process)-/i
 /** Dates with or without a time, and seconds since 1970. */
 const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g

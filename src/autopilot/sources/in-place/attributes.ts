@@ -55,8 +55,9 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
 }
 
 /**
- * Restores the ACLs and extended attributes of paths that were not replaced, by copying them from empty placeholder
- * files. This needs neither setfacl nor setfattr on the host. Returns warnings. Fails like `runCommand`.
+ * Restores the ACLs and extended attributes of files that the restore left in place. It extracts empty files with those
+ * attributes and copies the attributes over, so the host needs neither setfacl nor setfattr. Returns warnings. Fails
+ * like `runCommand`.
  */
 export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])

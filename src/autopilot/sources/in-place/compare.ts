@@ -30,7 +30,10 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const groupOfInode = new Map<string, string>()
   const inodeOfGroup = new Map<string, string>()
 
-  /** True if a file's hard links on the host match those in the backup, as far as its names have been seen. */
+  /**
+   * True if a file is hard-linked on the host in the same way as in the backup. Only the names compared so far are
+   * considered.
+   */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
     if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
@@ -74,8 +77,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
 }
 
 /**
- * Compares the targets of symbolic links. restic before 0.17 mangles targets that are not UTF-8, so the link on the
- * host is then kept.
+ * Compares a symbolic link's target on the host with that in the backup. restic before 0.17 corrupts targets that are
+ * not UTF-8. In that case, the link on the host is kept.
  */
 function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
   return stored === present || stored === toBytes(toText(present))
@@ -106,8 +109,8 @@ function compareContents(site: RestoreSite, tree: Tree): Async<void> {
 }
 
 /**
- * Replaces an SQLite database whenever its journal is moved aside. The journal would be useless without the matching
- * version of the database.
+ * Marks an SQLite database for replacement if the restore moves its journal file aside. The database and its journal
+ * are then saved together, because a journal is useless on its own.
  */
 function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   const journals = [...extras]

@@ -37,7 +37,8 @@ import {
 } from './tree.js'
 
 /**
- * Shell script that creates a temporary folder, and deletes those that killed restores of the same service have left.
+ * Shell script that creates a temporary folder for a restore. It also deletes leftover folders from killed restores of
+ * the same service.
  */
 const CREATE_FOLDER = `find ${TEMPORARY}/ -maxdepth 1 -user "$(id -u)" -name "$name-??????" -mmin +1440 -exec rm -rf {} + 2>/dev/null || :
 printf '%s\\0' "$(mktemp -d "${TEMPORARY}/$name-XXXXXX")"`
@@ -73,7 +74,7 @@ export function unpack(archive: Chunks, program: Program, {programs}: Host): Asy
   return pipeInto({read}, program, programs)
 }
 
-/** Returns the program that extracts `privateFile` entries into a folder. */
+/** Returns the tar command that extracts a backup's metadata files into a folder, owned by the current user. */
 export function metadataProgram(folder: string, {host}: Host): Program {
   return {command: 'tar', args: ['--extract', '--file=-', '--no-same-owner', `--directory=${folder}`], host}
 }
@@ -92,8 +93,8 @@ export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
 }
 
 /**
- * Reads and verifies all data of a backup, and returns its files by their stored paths. Fails with `check-failed` if it is
- * damaged, and with `refused` if a name or a hard link leads out of it.
+ * Reads and verifies all data of a backup, and returns its files by their stored paths. Fails with `check-failed` if it
+ * is damaged, and with `refused` if a file name or hard link points outside the backup.
  * @param metadataFolder a folder on the host that receives the regular files in `METADATA_FOLDER`
  */
 export function readContents(source: BackupSource, service: string, host: Host, metadataFolder?: string): Async<Tree> {
@@ -157,14 +158,18 @@ export function readContents(source: BackupSource, service: string, host: Host, 
 /** Puts the contents of `METADATA_FOLDER` into a private folder on this machine. */
 function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: string, host: Host): Async<void> {
   const extracted = quote(folder + METADATA_FOLDER)
-  // Use find instead of a glob, which would follow a symbolic link that the backup has in place of the folder.
+  // Use find instead of a glob. A crafted backup could replace the metadata folder with a symbolic link, which a glob
+  // would follow.
   const move = `find ${extracted} -mindepth 1 -maxdepth 1 -exec mv -t ${quote(folder)} {} +`
   return snapshot
     .extract(folder, [METADATA_FOLDER])
     .andThen(() => runScript(host, 'read the metadata of the backup', [move]))
 }
 
-/** Passes a converted archive to tar. Fails unless `convert` has reached its end, because tar accepts an archive that is cut off. */
+/**
+ * Pipes an archive through `convert` into tar. Fails if the stream ends early, because tar itself accepts a truncated
+ * archive.
+ */
 export function extractFrom(
   stream: Stream,
   convert: (bytes: Chunks) => Chunks,

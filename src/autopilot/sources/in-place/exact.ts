@@ -22,8 +22,8 @@ export interface ExactRestore {
   /** When the backup was made, in ms since 1970. */
   readonly time: number
   /**
-   * Called before the first change to the restored paths. Not called if they already match the backup and no database
-   * is loaded.
+   * Called before the restore changes its first file. Not called if there is nothing to do: the files already match the
+   * backup, and no database is loaded.
    */
   onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
 }
@@ -52,8 +52,8 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
     const wanted = tree.get(path)
     const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
     hasOtherAttributes ||= isAdjusted
-    // Record no time for a file that the restore leaves unchanged. It may be edited later, and an undo must not reset
-    // its time.
+    // For `--undo`, do not record the modification time of a file that the restore leaves unchanged. The file may be
+    // edited later, and the undo must not reset its time.
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
     if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))

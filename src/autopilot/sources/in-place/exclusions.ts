@@ -10,7 +10,9 @@ import {journalFolder} from './journal.js'
 import type {Placement} from './roots.js'
 import {rebase, type Root} from './tree.js'
 
-/** The path suffix of every installation's signing key. No backup contains these keys. */
+/**
+ * The path suffix of the key with which each homelab installation signs its backups. These keys are never backed up.
+ */
 const KEYS = 'secrets/backup-key'
 
 /** Returns a test for the paths on the host that match the `exclude` patterns of a service. */

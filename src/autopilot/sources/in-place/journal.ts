@@ -14,25 +14,31 @@ import type {Attributes, Scope, Tree} from './tree.js'
 
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000
-/** Matches a journal file name: the number of the attempt, and whether that attempt completed the restore. */
+/**
+ * Matches the name of a restore's undo record. The groups are the attempt number, and whether that attempt completed
+ * the restore.
+ */
 const FILE_NAME = /^(\d{6})\.(open|done)\.json$/
 
 /** The changes that one attempt at a restore in place is about to make. */
 export interface Attempt {
-  /** The ID of the attempt, which also names its folders for displaced files. */
+  /** The ID of this restore attempt. It also names the folders into which replaced files are moved. */
   readonly id: string
   readonly backup: Backup
   readonly part?: BackupPart | undefined
   /** The folders of the service on the host. */
   readonly paths: readonly string[]
   readonly scope: Scope
-  /** The folders with the displaced files. */
+  /** The folders into which the restore moves the files that it replaces. */
   readonly stores: readonly ByteString[]
-  /** Each displaced path, and where it is moved. */
+  /** Each path that the restore moves aside, and its new location. */
   readonly displaced: readonly (readonly [from: ByteString, to: ByteString])[]
-  /** The paths that existed before the attempt, as the compressed `blocks` of a `Listing`. */
+  /** The compressed list of paths that existed before this restore attempt. See `Listing`. */
   readonly listing: readonly string[]
-  /** The files of `ServiceFiles.describe` from before the restore. Absent if the service did not exist. */
+  /**
+   * The service's metadata files from before the restore, such as its container definitions. Absent if the service did
+   * not exist.
+   */
   readonly description?: readonly (readonly [name: string, text: string])[] | undefined
 }
 
@@ -74,8 +80,8 @@ export function journalFolder(stateFolder: string | undefined): string | undefin
 }
 
 /**
- * Records the restores in place of one service, so that they can be undone. The records are not stored beside the displaced files,
- * where the service could change them. All methods fail with `task-failed` or `no-capacity`.
+ * Records the in-place restores of one service, so that they can be undone. The records are kept outside the service's
+ * folders, so that the service cannot tamper with them. All methods fail with `task-failed` or `no-capacity`.
  */
 export class Journal {
   readonly #folder: string | undefined
@@ -89,14 +95,14 @@ export class Journal {
   }
 
   /**
-   * Returns the attempts of the latest restore, oldest first, including those of the interrupted restores that it
-   * superseded.
+   * Returns the restore attempts that `--undo` has to revert, oldest first: the latest one, and any interrupted ones
+   * directly before it.
    */
   latest(): Async<Attempt[]> {
     return tryFiles('read the record of the last restore', () => this.#latestFiles().map((file) => readAttempt(file)))
   }
 
-  /** Returns the attempts since the latest complete restore, oldest first. */
+  /** Returns the interrupted restore attempts since the last complete restore, oldest first. */
   interrupted(): Async<Attempt[]> {
     return tryFiles('read the record of the last restore', () => {
       const files = this.#latestFiles()

@@ -11,7 +11,7 @@ import {queryScript, quote, type Host} from './host.js'
 /** A folder on the host of the service with files that a restore has moved aside. */
 export interface Displaced {
   readonly folder: string
-  /** Number of displaced files, not counting directories. */
+  /** The number of files that the restore moved aside, not counting directories. */
   readonly files: number
 }
 
@@ -24,7 +24,10 @@ export interface Outcome {
   readonly warnings: readonly string[]
 }
 
-/** Counts the displaced files in each folder that still exists and is not empty. Fails like `runCommand`. */
+/**
+ * Counts the files that a restore has moved aside, per folder. Missing and empty folders are omitted. Fails like
+ * `runCommand`.
+ */
 export function countDisplaced(host: Host, stores: readonly ByteString[]): Async<Displaced[]> {
   if (stores.length === 0) return okAsync([])
   const count = String.raw`count() {
@@ -41,7 +44,7 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Async
 export interface Report {
   readonly displaced?: readonly Displaced[]
   readonly undoCommand?: string
-  /** The command that permanently deletes the displaced files. */
+  /** The command that permanently deletes the old files that the restore moved aside. */
   readonly deleteCommand?: string
   readonly databases?: readonly string[]
   readonly warnings?: readonly string[]

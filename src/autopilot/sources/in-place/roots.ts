@@ -8,8 +8,8 @@ import {queryScript, quote, type Host} from './host.js'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
 /**
- * Shell functions. `resolve` prints the real path of a directory, and whether displaced files can be stored in it.
- * `kind` prints a file type.
+ * Shell functions for a restore. `resolve` prints the real path of a directory, and whether replaced files can be moved
+ * into it. `kind` prints a file type.
  */
 const FUNCTIONS = String.raw`resolve() {
   readlink -mz -- "$1"
@@ -29,7 +29,10 @@ kind() {
 export interface Limits {
   /** The folders of the service, as a map from the path in the backup to the current path on the host. */
   readonly allowed: ReadonlyMap<ByteString, ByteString>
-  /** The paths that were backed up. The backup has no complete list of the directories above them, even if it has their entries. */
+  /**
+   * The paths that were backed up. Their parent directories may appear in the backup too, but without their other
+   * contents.
+   */
   readonly backedUp: readonly ByteString[]
   /** Returns the failure for a file outside of the allowed folders. */
   foreign(path: string): Failure
@@ -38,15 +41,18 @@ export interface Limits {
 export interface Placement {
   /** The paths to restore. None of them is inside another. */
   readonly roots: readonly Root[]
-  /** The files to restore, by their paths on the host. Each one is either in `roots` or has its parent in the tree. */
+  /**
+   * The files to restore, by their paths on the host. Except for the top-level paths, each file's parent directory is
+   * listed too.
+   */
   readonly tree: Tree
   /** Returns the path on the host for a path in the backup. */
   pathOf(stored: ByteString): ByteString | undefined
 }
 
 /**
- * Decides which paths a restore replaces, and where they are on the host. Symbolic links above the folders of the service are part
- * of the configuration, and are resolved. Fails with `refused` if any other link would be followed.
+ * Decides which paths a restore replaces, and where they are on the host. Symbolic links in the parents of the
+ * service's folders are trusted and resolved. Fails with `refused` if any other link would be followed.
  * @param contents the files by their stored paths; emptied to save memory
  */
 export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
@@ -165,7 +171,7 @@ function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<v
     if (roots.has(path)) continue
     const parent = parentOf(path)
     const type = tree.get(parent)?.type
-    // Adding a parent during the iteration is intended: the loop then visits it too.
+    // The loop adds parent directories to the collection on purpose, so that it visits them too.
     if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
     else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
   }

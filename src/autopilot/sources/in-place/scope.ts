@@ -20,7 +20,10 @@ export function isIncluded({leftOut}: Component): boolean {
   return leftOut === undefined
 }
 
-/** Removes the files that the restore steps of the service skip on purpose. */
+/**
+ * Removes the paths that the service does not want restored, such as a read-only media library, from the files to
+ * restore.
+ */
 export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): void {
   const folders = new Set([...kept, ...roots.keys()].map((path) => toBytes(path)))
   const skipped = new Set(kept.map((path) => toBytes(path)))
@@ -29,8 +32,8 @@ export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): vo
 }
 
 /**
- * Returns the directory into which a dump is loaded, or undefined if the backup names a directory that is not allowed.
- * The backup has no entry for that directory, so an empty one is added.
+ * Returns the data directory into which a database dump is loaded, or undefined if the backup names one outside the
+ * service's folders. The backup contains only the dump, so an empty directory is added to the files to restore.
  */
 export function claimDataDirectory(
   stored: ByteString,
@@ -54,12 +57,12 @@ interface Read {
   /** The data directories of database servers, by their paths in the backup. */
   readonly dataDirectories: readonly ByteString[]
   readonly metadataFolder: string | undefined
-  /** See `RestoreSteps.kept`. */
+  /** Paths in the backup that the restore skips on purpose. */
   readonly kept: readonly string[]
 }
 
 /**
- * Decides which paths a restore replaces and which it skips. `skipped` has the warnings about the latter. Fails with
+ * Decides which paths a restore replaces and which it skips, with a warning for each skipped path. Fails with
  * `not-found` if the backup lacks the requested path, and with `refused` if it cannot be restored to the service's
  * folders.
  */
@@ -124,7 +127,10 @@ function pathsOf(components: readonly Component[]): ByteString[] {
   return paths.filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER)).map((path) => toBytes(path))
 }
 
-/** Returns the data directories on the host of the database servers that the backup has as dumps, or as files. */
+/**
+ * Returns the host's data directories for all database servers in the backup, whether they were dumped or copied as
+ * files.
+ */
 export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 'dump' | 'files'): ByteString[] {
   const servers = (backup.components ?? []).filter(
     ({database}) =>
@@ -134,8 +140,8 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
 }
 
 /**
- * Returns a warning for each hook dump that must be loaded by hand, because the backup has nothing else of its database
- * server.
+ * Returns a warning for each dump that a `pre` hook wrote, because the user has to load it by hand. There are no
+ * warnings if the restore brings back a database server by itself.
  */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')

@@ -19,7 +19,10 @@ import {copyString, parentOf, rebase, type Tree} from './tree.js'
 
 const BLOCK_BYTES = 4096
 
-/** Prints the device of a directory that may not exist yet, its blocks (all, free for root, free for others) and their size. */
+/**
+ * Shell script that prints the disk space for a directory that may not exist yet: its device, total blocks, blocks free
+ * for root, blocks free for others, and block size.
+ */
 const SPACE = String.raw`space() {
   folder=$1
   while [ ! -d "$folder" ]; do folder=$(dirname -- "$folder"); done
@@ -37,14 +40,14 @@ const DISCARD = `discard() {
 }`
 
 /**
- * Returns the name of a service's staging folder. It never varies, so that the next restore finds the leftovers of a
- * killed one.
+ * Returns the name of the folder in which a restore prepares a service's files. The name is fixed, so that the next
+ * restore can clean up after a killed one.
  */
 function stagingName({service}: RestoreSite): string {
   return `incoming-${encodeURIComponent(service)}`
 }
 
-/** Deletes all files that this or an earlier restore has staged. Fails like `runCommand`. */
+/** Deletes the temporary files that this or an earlier restore has extracted. Fails like `runCommand`. */
 export function discardStaged(site: RestoreSite, {boundaries}: Survey): Async<void> {
   const tops = site.roots.map(({top}) => top)
   const inner = [...boundaries].filter((boundary) => tops.some((top) => isWithin(boundary, top)))
@@ -57,7 +60,10 @@ export function discardStaged(site: RestoreSite, {boundaries}: Survey): Async<vo
   ])
 }
 
-/** Fails with `no-capacity` if a filesystem cannot hold the changed files beside their present versions. */
+/**
+ * Fails with `no-capacity` if a filesystem lacks the space to hold the files being restored alongside their current
+ * versions.
+ */
 export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Async<void> {
   const needed = new Map<ByteString, number>()
   const counted = new Set<string | undefined>()
@@ -111,8 +117,8 @@ export function stage(
 
   const extractedPath = (path: ByteString): ByteString => folderOf(path) + (source.snapshot ? storedPath(path) : path)
   /**
-   * Returns the staged location of a path. restic extracts a path under its name in the backup, which may differ from
-   * its name on the host.
+   * Returns where a file is extracted before it is moved into place. restic uses the file's path in the backup, which
+   * may differ from its path on the host.
    */
   function stagedPath(path: ByteString): ByteString {
     const extracted = extractedPath(path)

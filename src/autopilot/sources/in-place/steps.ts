@@ -23,8 +23,8 @@ export interface Steps extends RestoreSteps {
 }
 
 /**
- * Returns the folders and files that a restore in place may write to, unless the service has its own steps. Fails like
- * `ServiceFiles.restorable` or `ServiceFiles.paths`.
+ * Returns the folders and files that an in-place restore may write to. Not used for services that have their own
+ * `prepareRestore`. Fails like `ServiceFiles.restorable` or `ServiceFiles.paths`.
  */
 export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
@@ -48,7 +48,8 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Asy
       : new ResultAsync(files.afterRestore(service, programs)).map(() => [])
   const stop = (): Async<void> =>
     safeTry(async function* () {
-      // Reading the backup takes a while, so a virtual machine may have been started since the first check.
+      // Check again that the restore is possible. Reading the backup takes a while, and someone may have started the VM
+      // in the meantime.
       if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
       if (stopsService) start = yield* await files.stop!(service, programs)
       return ok()
@@ -62,8 +63,8 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Asy
 }
 
 /**
- * Runs `work` between the steps that stop and start a service. After a failure, the service stays stopped: the step that starts it
- * might run the old program on the new data. Fails with a `RestoreFailure`.
+ * Stops a service, runs the restore `work`, and starts the service again. After a failure it stays stopped, because
+ * starting it might run the wrong program version on the restored data. Fails with a `RestoreFailure`.
  */
 export function whileStopped<T>(
   service: string,

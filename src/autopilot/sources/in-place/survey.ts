@@ -54,7 +54,10 @@ export interface LiveFile extends Attributes {
 export interface Survey {
   /** True if the user on the host can change owners. */
   readonly isSuperuser: boolean
-  /** The topmost paths that are not in the backup, and can be moved aside without moving an excluded path. */
+  /**
+   * The extra files and folders on the host that the backup does not have. Lists only the topmost ones that contain no
+   * excluded path, so each can be moved aside as a whole.
+   */
   readonly extras: readonly ByteString[]
   /** Mount points and subvolumes, across which a file cannot be renamed. */
   readonly boundaries: ReadonlySet<ByteString>
@@ -184,8 +187,8 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
 }
 
 /**
- * Returns the directory whose `DISPLACED_FOLDER` can receive a path by a rename. The parent of the restored path is
- * preferred.
+ * Chooses the directory under which a replaced file is kept. It must be on the same filesystem, so that the file can be
+ * renamed. The parent of the service's folder is preferred.
  */
 export function displacementBase(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
   const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!
@@ -194,7 +197,10 @@ export function displacementBase(path: ByteString, roots: readonly Root[], {boun
   return hasUsableParent || path === top ? parentOf(top) : top
 }
 
-/** Returns the parent directories whose device numbers reveal a subvolume at or above a restored path. */
+/**
+ * Returns the parent directories to inspect before a restore. Comparing their device numbers shows whether a restored
+ * path is on a Btrfs subvolume.
+ */
 function parentsToInspect(roots: readonly Root[]): ByteString[] {
   const parents = roots.flatMap(({path, top}) =>
     [...upwardsFrom(path)].filter((folder) => folder !== path && isWithin(folder, parentOf(top))).reverse(),

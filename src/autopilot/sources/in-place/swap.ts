@@ -44,8 +44,9 @@ displace() {
 }`
 
 /**
- * Shell function that creates and enters the private folder for displaced files. A container that runs chown on all its
- * files may have taken the folder over, and some filesystems have no owners or modes.
+ * Shell function that creates and enters the private folder in which a restore keeps replaced files. It resets the
+ * owner and mode, because a container may have run chown on everything. Errors from that are ignored, because some
+ * filesystems have no owners.
  */
 export const OPEN_STORE = `open_store() {
   [ -d "$1" ] || mkdir -p -- "$1"
@@ -56,27 +57,30 @@ export const OPEN_STORE = `open_store() {
 }`
 
 export interface Moves {
-  /** The name of the folders that receive the displaced files. */
+  /** The name of the folders into which this restore moves the replaced files. */
   readonly id: string
   readonly displaced: readonly ByteString[]
   /**
-   * For each path to replace, the staged file that takes its place. Both have the same name and are on the same
+   * Maps each path to replace to the extracted file that takes its place. Both have the same name and are on the same
    * filesystem.
    */
   readonly incoming: ReadonlyMap<ByteString, ByteString>
 }
 
-/** Returns a folder in the `DISPLACED_FOLDER` of a directory. */
+/** Returns the path of the folder below `base` in which one restore keeps the files that it replaced. */
 export function displacedFolderIn(base: ByteString, name: string): ByteString {
   return rebase(`/${DISPLACED_FOLDER}/${name}`, '/', base)
 }
 
-/** Returns where a path is after it was displaced. */
+/** Returns the location of a file after a restore has moved it aside. */
 export function displacedPath(path: ByteString, base: ByteString, id: string): ByteString {
   return rebase(path, base, displacedFolderIn(base, id))
 }
 
-/** Creates the folders for the displaced files, and returns them. Fails if one exists, so that nothing in it can be overwritten. */
+/**
+ * Creates the folders in which a restore keeps replaced files, and returns them. Fails if one already exists, so that
+ * nothing in it can be overwritten.
+ */
 export function createDisplacedFolders(
   site: RestoreSite,
   found: Survey,
@@ -90,12 +94,12 @@ export function createDisplacedFolders(
 }
 
 /**
- * Moves the old paths aside and the staged ones into place, using only renames. One script does both, a directory at a
- * time, so that even the files needed for an SSH login can be replaced. An interruption does not stop the script. Fails
- * like `runCommand`.
+ * Moves the old files aside and the restored ones into place, using only renames. A single script does both, so that
+ * even the files needed for an SSH login can be replaced. Ctrl-C does not stop the script. Fails like `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
-  // A path that did not exist during the comparison may have been created since.
+  // Also move aside anything found at a new file's path. It may have been created after the host was compared with the
+  // backup.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {

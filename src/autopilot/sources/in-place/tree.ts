@@ -2,7 +2,10 @@ import {createHash} from 'node:crypto'
 import {extentsOf, type Take, type TarEntry} from '../../programs/tar-entries.js'
 import type {ByteString} from '../../programs/tar-format.js'
 
-/** A prefix of the SHA-256 tells versions of a file apart, and keeps 400,000 checksums small. */
+/**
+ * How much of each SHA-256 checksum is kept. A prefix is enough to tell file versions apart, and saves memory with
+ * 400,000 files.
+ */
 const CHECKSUM_BYTES = 16
 const ZEROS = Buffer.alloc(2 ** 20)
 
@@ -37,7 +40,7 @@ export interface DesiredFile extends Partial<Attributes> {
 
 export type Tree = Map<ByteString, DesiredFile>
 
-/** A top-level path that a restore makes match the backup. */
+/** A top-level file or folder that a restore resets to its state in the backup. */
 export interface Root {
   /** The path in the backup. */
   readonly stored: ByteString
@@ -47,7 +50,10 @@ export interface Root {
   readonly path: ByteString
   /** The folder of the service that contains `path`, and often equals it. */
   readonly top: ByteString
-  /** False if displaced files cannot be stored beside `top`. */
+  /**
+   * False if the parent of the service's folder cannot hold the files that the restore moves aside, for example because
+   * it is read-only.
+   */
   readonly hasUsableParent: boolean
 }
 
@@ -90,7 +96,7 @@ export function isPlainPath(path: string): boolean {
   return path === '/' || (path.startsWith('/') && !/\/\.{0,2}(?:\/|$)|\0/.test(path))
 }
 
-/** Returns the database to which a file would belong if it were a journal of SQLite. */
+/** Returns the SQLite database that a journal file belongs to, judging by its name: `app.db` for `app.db-wal`. */
 export function databaseOf(path: ByteString): ByteString | undefined {
   const suffix = JOURNAL_SUFFIXES.find((candidate) => path.endsWith(candidate))
   return suffix && path.slice(0, -suffix.length)

@@ -22,7 +22,10 @@ import {parentOf} from './tree.js'
 const EXISTS = String.raw`exists() { if [ -e "$1" ] || [ -L "$1" ]; then printf 'yes\0'; else printf 'no\0'; fi; }`
 const NOTHING: Outcome = {displaced: [], canUndo: false, databases: [], warnings: []}
 
-/** Returns the restore that an undo would revert. Fails with `not-found` if there is none, or if its displaced files are gone. */
+/**
+ * Returns the restore that `--undo` would revert. Fails with `not-found` if there is none, or if the files that it
+ * replaced have been deleted.
+ */
 export function lastRestore(context: Context): Async<UndoableRestore> {
   const {autopilot, service} = context
   return safeTry(async function* () {
@@ -35,23 +38,23 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // Report a single path only if all attempts restored the same one.
+    // Describe this as the undo of one file or folder only if every restore attempt was limited to that same path.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
 }
 
 /**
- * Puts back the files that a restore has displaced. The restored files, and all that were added since, are moved aside in turn.
- * Can be repeated after an interruption. Fails with a `RestoreFailure`.
+ * Undoes a restore by putting back the files that it replaced. The restored files, and any added since, are moved aside
+ * rather than deleted. Safe to repeat after an interruption. Fails with a `RestoreFailure`.
  */
 export function undoRestore(context: Context, id: string): Async<Outcome> {
   const {autopilot, service} = context
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // Check the ID, so that repeating an undo that was interrupted at its very end does not revert the previous restore
-    // too.
+    // Check that the restore to undo is still the latest one. Otherwise, retrying an undo that had in fact finished
+    // would revert the previous restore too.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
     const site = siteOf(context, first)
@@ -128,7 +131,8 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
     const tree = treeBefore(attempt)
-    // The attempt may have been killed before it moved a path, or an earlier undo may have moved it back.
+    // Check which replaced files are really in the holding folder. The restore may have been killed before it moved a
+    // file, or an earlier undo may have moved it back.
     const stored = yield* existing(
       site,
       attempt.displaced.map(([, to]) => to),

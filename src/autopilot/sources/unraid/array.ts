@@ -27,7 +27,10 @@ import {destinationFolders} from './destinations.js'
 
 const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit 2>/dev/null)" ] || printf '%s\\0' "$path"; done`
 
-/** Returns the state of the server of a service. Fails unless its array is started, and names the server as the cause. */
+/**
+ * Returns the state of the Unraid server on which a service runs. Fails if its array is not started, with a message
+ * that blames the server and not the service.
+ */
 export function requireArray({host, platform}: ServiceSettings, programs: Programs): Async<ServerState> {
   const {server} = platform!
   return readServerState(host, programs)
@@ -39,8 +42,8 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
 }
 
 /**
- * Wraps a source so that it accesses the Unraid server only while the array is started, and recognizes all paths of a
- * share.
+ * Wraps the backup and restore of a service on Unraid. They run only while the array is started, and treat a share's
+ * paths on different disks as the same folder.
  * @param files absent if the source does not read ordinary files
  */
 export function withArrayChecks(
@@ -55,8 +58,8 @@ export function withArrayChecks(
   const destinations = files === undefined ? [] : destinationFolders(service, settings)
 
   /**
-   * Extends the exclusions to every disk: a share's folder that is excluded, or holds backups, is excluded under all of
-   * its paths.
+   * Applies each exclusion to all paths of an Unraid share, on every disk and pool. This covers excluded folders and
+   * backup destinations.
    */
   function withAliases(state: ServerState): ServiceSettings {
     const excluded = [...service.exclude.filter((pattern) => isWithin(pattern, '/mnt/user')), ...destinations]
@@ -83,7 +86,8 @@ export function withArrayChecks(
   }
 
   /**
-   * Reports the files that a backup of one pool or disk misses, because Unraid's mover has moved them to another one.
+   * Reports files that are missing from the backup of an Unraid pool or disk, because Unraid's mover has moved them to
+   * another disk.
    */
   function leftOut(components: readonly Component[], state: ServerState): Async<Component[]> {
     const roots = files === undefined ? [] : rootsOf(components)
@@ -169,13 +173,16 @@ export function withArrayChecks(
   }
 }
 
-/** Returns the backed-up folders. An exclusive share is a symbolic link to its pool, so only the target counts. */
+/**
+ * Returns the backed-up folders. If one is a symbolic link, as Unraid's exclusive shares are, only its target is
+ * returned.
+ */
 function rootsOf(components: readonly Component[]): string[] {
   const stored = components.filter(({database, leftOut, name}) => !leftOut && !database && name.startsWith('/'))
   return outermost(stored.filter(({paths}) => paths === undefined).map(({name}) => name))
 }
 
-/** Returns the portions of the backed-up folders that are at or below a given path. */
+/** Returns the backed-up paths that lie within `path`, or `path` itself if it is inside a backed-up folder. */
 function pathsWithin(roots: readonly string[], path: string): string[] {
   return roots.some((root) => isWithin(path, root)) ? [path] : roots.filter((root) => isWithin(root, path))
 }

@@ -16,8 +16,8 @@ const BOOT = '/boot'
 /** The folders with the Unraid version from before the last upgrade. */
 const PREVIOUS_VERSIONS = ['/boot/previous', '/boot/prev']
 /**
- * The files with Unraid's disk assignments. An older version may name a data disk as parity, which Unraid would then
- * overwrite.
+ * The files with Unraid's disk assignments. Restoring an old copy is dangerous: it may assign a data disk as parity,
+ * which Unraid would then overwrite.
  */
 const ASSIGNMENTS = ['/boot/config/super.dat', '/boot/config/pools']
 

@@ -33,8 +33,8 @@ awk -v name="$1" -v line="$2" -v earlier=" $3 " '
 ' "$file" >"$file.homelab" && mv "$file.homelab" "$file"`
 
 /**
- * Shell script that writes its input to the template $1. The templates in the other arguments get an extension that
- * Unraid ignores.
+ * Shell script that writes stdin to the Unraid container template $1. It disables the duplicate templates in the other
+ * arguments, by giving them an extension that Unraid ignores.
  */
 const WRITE_TEMPLATE = `file=$1; shift
 umask 077 && mkdir -p -- "\${file%/*}" && cat >"$file.homelab" && [ "$(wc -c <"$file.homelab")" -eq "$0" ] || exit
@@ -115,8 +115,8 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
 }
 
 /**
- * Gives a container its template and its autostart entry back, and returns warnings. The template is not restored like
- * other files, because Unraid would also find the displaced one in a subfolder. Fails like `Programs.run`.
+ * Restores a container's Unraid template and autostart entry, and returns warnings. A normal file restore would keep
+ * the old template in a subfolder, where Unraid would find it as a duplicate. Fails like `Programs.run`.
  */
 export function writeDefinition({host, programs}: Server, {autostart, template}: Definition): Async<string[]> {
   const {name, text} = template

@@ -103,8 +103,8 @@ export function reconnect({container, host}: ServiceSettings, programs: Programs
 }
 
 /**
- * Returns the Compose plugin's project for a service, if there is one. If the project was never seen running, no
- * container reveals its Compose options, so the plugin's options are recorded. Fails like `readComposePlugin`.
+ * Returns a service's project in Unraid's Compose plugin, if there is one. If no Compose options are known from its
+ * containers yet, the plugin's options are saved for later use. Fails like `readComposePlugin`.
  */
 export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
   const {compose: path, host, project: name} = service
@@ -121,8 +121,8 @@ export function pluginProject(service: ServiceSettings, programs: Programs): Asy
 }
 
 /**
- * Lets Unraid create a container from its template. If the template would not reproduce the recorded container,
- * Docker's record is used instead.
+ * Lets Unraid create a container from its template. If the result would differ from the backed-up container, it is
+ * created directly from the Docker settings in the backup instead.
  */
 function fromTemplate(definition: Definition): Recreate {
   const {template} = definition

@@ -44,8 +44,8 @@ export class KeyHosts {
   }
 
   /**
-   * True if a list entry belongs to this deployment, even if it was recorded for an earlier config file in the same
-   * container.
+   * True if an entry in the list of SSH hosts belongs to this deployment. That includes entries recorded when the same
+   * container ran a different config file.
    */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this
@@ -58,7 +58,7 @@ export class KeyHosts {
       const entries = JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entry[]
       if (entries.every(({host}) => typeof host.target.host === 'string')) return ok(entries)
     } catch {
-      // An unreadable list file is reported with the same error as one with invalid entries.
+      // An unreadable list of SSH hosts is reported with the same error as a list with invalid entries.
     }
 
     return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {

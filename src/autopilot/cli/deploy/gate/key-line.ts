@@ -14,8 +14,8 @@ import {AddressService} from '../../../../services/guest/addresses.js'
  */
 const PUBLIC_KEY = /^(ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI[A-P][A-Za-z\d+/]{42})(?: [ -~]*)?$/
 /**
- * Shortest prefix length allowed in `from=`. The container reports its own prefix, and must not be able to widen it to
- * all addresses.
+ * The shortest network prefix allowed in an SSH key's `from=` restriction. The container reports its own subnet, so
+ * without this limit a compromised container could make the key valid from anywhere.
  */
 const MIN_PREFIX = {4: 8, 6: 64} as const
 const USUAL_PREFIX = 24
@@ -40,7 +40,7 @@ export function keyLine(key: string, comment: string, from: readonly string[], c
 
 /**
  * Returns a container's static addresses and the subnets of its dynamic ones, for the `from=` option in
- * `authorized_keys`. Fails with the API's failure if its config or addresses cannot be read.
+ * `authorized_keys`. Fails with the API's error if the container's config or addresses cannot be read.
  */
 export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[], Failure> {
   return safeTry(async function* () {

@@ -12,13 +12,13 @@ import type {GateRule} from './program.js'
 
 /** Operations that the deployed autopilot's SSH key may run on the nodes, for one purpose. */
 export interface NodeGrant {
-  /** Description for the deployment plan. It completes the sentence "the key may …". */
+  /** Describes the SSH permission in the deployment plan. It completes the sentence "the key may …". */
   readonly text: string
   readonly operations: readonly NodeOperation[]
   readonly scope: NodeScope
-  /** Patterns for lines that the guest's config must contain when the SSH command runs. */
+  /** Patterns for lines that the guest's config must contain. The node refuses the SSH command otherwise. */
   readonly guestLines?: readonly string[]
-  /** The reason why this grant is equivalent to root on the nodes. Absent if it is not. */
+  /** The reason why this SSH permission is equivalent to root access on the nodes. Absent if it is not. */
   readonly isRootBecause?: string
 }
 
@@ -27,7 +27,8 @@ const NOTHING: NodeScope = {vmids: '(?!)', storages: '(?!)'}
 /** Guest config line that marks an unprivileged container. Root in a privileged container can take over its node. */
 const UNPRIVILEGED = 'unprivileged: 1'
 /**
- * Matches the tag of a restore test guest. The VMID alone is not enough, because other guests may use the test range.
+ * Matches the tag of a temporary guest of a restore test. The VMID does not identify such a guest, because other guests
+ * may use VMIDs in the test range.
  */
 const TEST_GUEST = `tags: (?:.*;)?${TEST_TAG}(?:;.*)?`
 const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its node'
@@ -49,7 +50,7 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
   ]
 }
 
-/** Converts grants into the rules that the SSH forced command enforces on a node. */
+/** Converts the SSH key's permissions into the rules that its forced command enforces on a node. */
 export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
   return grants.flatMap(({guestLines, operations, scope, text}) =>
     operations.map(({rest, words}): GateRule => {
@@ -68,8 +69,8 @@ export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
 function archiveGrants(guests: Guests): NodeGrant[] {
   const {checksumArchive, readAndChecksumArchive, readArchive} = NODE_OPERATIONS
   const backedUp = guests.withPrivileges('backups')
-  // Containers need read access even without copies, because listing and restoring single files reads their backup
-  // archives.
+  // The SSH key needs read access to container backups even if no copies are configured, because listing and restoring
+  // single files reads the archives.
   const read = [...guests.withNodes('copies'), ...backedUp.filter(isContainer)]
   return [
     ...guests.grant(backedUp, 'compute checksums of the backups of', [checksumArchive]),
@@ -123,8 +124,8 @@ function restoreGrants(guests: Guests): NodeGrant[] {
   const isEnabled = ({service = ''}: Need): boolean => deployAllows(guests.settings, 'restore_as_root', {name: service})
   const rootOnly = guests.withNodes('root-only restores').filter(isEnabled)
   const uploaded = guests.withNodes('copies').filter(isEnabled)
-  // Uploading an archive is as powerful as a restore by root, because even an API token restores `args` and `dev0` from
-  // an archive.
+  // Treat permission to upload a backup archive as root access. Restoring a crafted archive applies root-only guest
+  // settings such as `args` and `dev0`, even with an API token.
   const asRoot = {
     storages: ANY_STORAGE,
     isRootBecause:
@@ -152,7 +153,7 @@ function secretGrants(guests: Guests): NodeGrant[] {
   return [...grants, {text, operations: [readSystemFiles], scope: NOTHING}]
 }
 
-/** Selects guests by the access they need, and builds the SSH grants for them. */
+/** Builds the permissions of the autopilot's SSH key, by selecting the guests that need each kind of access. */
 class Guests {
   constructor(
     readonly settings: AutopilotSettings,
@@ -177,8 +178,8 @@ class Guests {
   }
 
   /**
-   * Returns one SSH grant that covers the selected guests and their backup storages; an empty list if no guest is
-   * selected.
+   * Returns one SSH permission that covers the selected guests and their backup storages. Returns an empty list if no
+   * guest is selected.
    */
   grant(
     selected: readonly Need[],
@@ -188,7 +189,8 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // The pattern for future guests must not match existing guests that the config file excludes.
+    // This pattern gives access to guests that are created later. It must not match any existing VMID, because the
+    // config file may exclude that guest.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>
@@ -208,8 +210,8 @@ function hasGuest(needs: readonly Need[], {service}: Need): boolean {
 }
 
 /**
- * Returns a regular expression that matches any of the words. Invalid words are dropped, because storage IDs come from
- * the server.
+ * Returns a regular expression that matches any of the words. Words with unexpected characters are dropped, because
+ * they may be untrusted storage IDs from the server.
  */
 function anyOf(words: readonly (number | string)[]): string {
   const valid = [...new Set(words.map(String))].filter((word) => /^\w[\w.-]*$/.test(word))

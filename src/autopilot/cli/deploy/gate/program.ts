@@ -9,12 +9,13 @@ export interface GateRule {
   readonly purpose: string
   readonly words: readonly ({readonly pattern: string} | string)[]
   /**
-   * The arguments allowed after the fixed words: any, or pairs of patterns for an option and its value. Default: none.
+   * The arguments allowed after the fixed part of an SSH command. Either any arguments, or a list of allowed options,
+   * each with a pattern for its value. Default: none.
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * The index of the argument that holds a VMID, and the lines that this guest's config must contain when the command
-   * runs.
+   * Restricts an SSH command to certain guests. Gives the position of the VMID argument, and the lines that the guest's
+   * config must contain when the command runs.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }

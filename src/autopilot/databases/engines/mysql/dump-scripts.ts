@@ -1,4 +1,4 @@
-// Shell scripts for MariaDB and MySQL. A script names the kind of its failure at the start of its error message.
+// Shell scripts for MariaDB and MySQL. A script that fails starts its error message with the failure kind.
 import {shellWord} from '../../../../domain/text/shell-words.js'
 
 /**
@@ -108,7 +108,10 @@ if ! log_in; then
 fi
 `
 
-/** Server variables that determine the format of a data directory, or whether its tables and accounts can be created. */
+/**
+ * The MySQL server variables that are saved with a dump. A restore needs the same values, because they affect the
+ * on-disk format and which tables and accounts can be created.
+ */
 export const VARIABLES = [
   'lower_case_table_names',
   'innodb_page_size',
@@ -136,7 +139,10 @@ const sqlList = (words: readonly string[]): string => words.map((word) => `'${wo
 export const IS_USER_TABLE = `table_schema NOT IN (${sqlList(SYSTEM_SCHEMAS)})
   AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND engine IN (${sqlList(STORING_ENGINES)})`
 
-/** Prints records of tab-separated fields, of which the first is the type. Arguments: as for `LOGIN`. */
+/**
+ * Shell script that prints a MySQL server's variables and databases as tab-separated records. The first field is the
+ * record type. It takes the same arguments as `LOGIN`.
+ */
 export const INSPECT = `${LOGIN}
 [ -z "$is_admin" ] || echo admin
 sql "SHOW GLOBAL VARIABLES WHERE variable_name IN (${sqlList(['version', ...VARIABLES])});
@@ -156,8 +162,8 @@ done
 true`
 
 /**
- * Views and stored programs need the accounts that defined them. Prints SQL that creates the missing ones without a way to log in.
- * It reads the variables `@no_login` and `@existing`.
+ * Query that generates `CREATE USER` statements for missing accounts that own views or stored programs, which do not
+ * work without their owner. The new accounts cannot log in. It reads the variables `@no_login` and `@existing`.
  */
 const CREATE_DEFINERS = `
 SELECT CONCAT('CREATE USER IF NOT EXISTS ', account, ' ', @no_login, '; GRANT ALL ON ', quoted, '.* TO ', account, ';') FROM (

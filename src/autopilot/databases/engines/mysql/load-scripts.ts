@@ -5,8 +5,9 @@ daemon=$(find_program mariadbd mysqld) || exit
 "$daemon" --no-defaults --version`
 
 /**
- * Defines `start`, `stop` and `sql` for a server that shares no port, socket or option file with another one, and that ends with the
- * script. $1: data directory, $2: lines for its option file
+ * Defines the shell functions `start`, `stop` and `sql` for a temporary MySQL server. The server shares no port, socket
+ * or option file with other servers, and is killed when the script exits.
+ * $1: data directory, $2: lines for its option file
  */
 const PRIVATE_SERVER = `${COMMON}
 data=$1 pid=
@@ -47,8 +48,8 @@ stop() {
 `
 
 /**
- * Creates a data directory from the dump on stdin.
- * $1, $2: as for `PRIVATE_SERVER`, $3: SQL to run after the dump, $4: the setting `accounts`
+ * Shell script that creates a MySQL data directory from the dump on stdin.
+ * $1: data directory, $2: lines for the option file, $3: SQL to run after the dump, $4: the dump's `accounts` setting
  */
 export const LOAD = `${PRIVATE_SERVER}
 case $("$daemon" --no-defaults --version) in
@@ -73,8 +74,9 @@ wait $! || fail check-failed "cannot load the dump: $(grep '^ERROR' "$private/er
 stop`
 
 /**
- * Starts the loaded server again, and prints the results of CHECK TABLE and the row counts.
- * $1, $2: as for `PRIVATE_SERVER`, $3: not empty if the system tables are those of an older MariaDB
+ * Shell script that restarts the temporary server after a dump was loaded, and prints the results of CHECK TABLE and
+ * the row counts.
+ * $1: data directory, $2: lines for the option file, $3: not empty if the system tables come from an older MariaDB
  */
 export const CHECK = `${PRIVATE_SERVER}
 start --skip-grant-tables || server_failed check-failed 'the server did not start with the loaded data'
@@ -96,8 +98,8 @@ fi
 stop`
 
 /**
- * Shell script that checks that the folder $1 has the regular files in the other arguments. A symbolic link in a backup
- * could point to any file of the host.
+ * Shell script that checks that the files named in its arguments are regular files in the folder $1. A symbolic link in
+ * a backup could point to any file of the host.
  */
 export const REQUIRE_FILES = `cd "$1" || exit
 shift

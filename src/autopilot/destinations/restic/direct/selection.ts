@@ -15,19 +15,26 @@ export const INCOMPLETE = 3
 
 const unreadSchema = z.object({message_type: z.literal('error'), item: z.string()})
 
-/** Returns the arguments of `restic backup` that select a tree. restic must run in its `stagingFolder`, if it has one. */
+/**
+ * Returns the path and exclude arguments for `restic backup`. If the files include a `stagingFolder`, restic must be
+ * started in that folder.
+ */
 export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: FileTree, {folder}: Repository): string[] {
   const skipped = folder === undefined ? excludedPaths : [folder.path, ...excludedPaths]
   const patterns = [...skipped.map((file) => literalPattern(file)), ...patternsBelow(paths, exclude)]
   const options = patterns.map((pattern) => `--exclude=${pattern}`)
   if (stagingFolder === undefined) return [...options, '--', ...paths]
 
-  // restic stores a relative path at the top of the snapshot, but matches patterns against its absolute path. The last match wins.
+  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. Exclude patterns
+  // still match its absolute path, so end them with a negated pattern that includes it again.
   const exception = `--exclude=!${literalPattern(realPathOf(stagingFolder) + METADATA_FOLDER)}`
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }
 
-/** Resolves symbolic links as the working directory of a process does. On some systems, /var/tmp is a link. */
+/**
+ * Resolves symbolic links in a folder's path, so that it matches the working directory that restic sees. On some
+ * systems, /var/tmp is a link.
+ */
 function realPathOf(folder: string): string {
   return isGone(folder) ? folder : fs.realpathSync(folder)
 }
@@ -42,7 +49,10 @@ export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Fai
   return missing === undefined ? ok() : fail('not-found', `${missing} does not exist`)
 }
 
-/** Returns the files that restic could not read, if all of them have been deleted and nothing else went wrong. */
+/**
+ * Returns the files that were deleted while restic was backing them up. The list is empty if restic also reported any
+ * other error.
+ */
 export function deletedFiles({code, stderr}: Outcome): string[] {
   if (code !== INCOMPLETE) return []
   const lines = trimmedLines(stderr).filter((line) => !line.includes('at least one source file could not be read'))
@@ -52,7 +62,7 @@ export function deletedFiles({code, stderr}: Outcome): string[] {
 
 function isGone(file: string): boolean {
   try {
-    // Names that are not UTF-8 cannot be looked up.
+    // A name that is not valid UTF-8 cannot be looked up, so do not assume that the file was deleted.
     return !file.includes('\uFFFD') && fs.lstatSync(file, {throwIfNoEntry: false}) === undefined
   } catch {
     return false

@@ -6,8 +6,9 @@ import {failure, type Failure} from '../../../../domain/failure.js'
 import type {Program} from '../../../programs/program.js'
 
 /**
- * Shell script that runs "$@" with its input from a relay process. Without a confirmation, the relay kills the program
- * before closing the pipe. $0 is a private folder.
+ * Shell script that runs the program "$@" and feeds its stdin through a relay process. If the input ends before the
+ * file "$0/complete" exists, the relay kills the program, so that it never processes truncated input. $0 is a private
+ * folder.
  */
 const RELAY = `mkfifo "$0/input" || exit
 exec 3<&0
@@ -24,8 +25,9 @@ export interface GuardedProgram {
 }
 
 /**
- * Wraps a program so that it is killed if its input ends without a confirmation. restic saves a snapshot whenever its input ends,
- * even if that is because this process was killed. Fails with `task-failed` if there is no temporary folder.
+ * Wraps a program so that it is killed if its stdin closes before `confirm` was called. Otherwise, if this process dies
+ * during an upload, restic would save the truncated input as a snapshot. Fails with `task-failed` if no temporary
+ * folder can be created.
  */
 export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   const createFolder = Result.fromThrowable(

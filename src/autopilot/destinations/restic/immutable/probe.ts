@@ -9,13 +9,13 @@ import {send, type Reply, type Request} from './http.js'
 import {openBucket} from './s3.js'
 
 /**
- * The contents of the probe object. They never change, so that a repository has only one probe, and overwriting it does
- * no harm.
+ * The contents of the file used to test whether a repository is immutable. They never change, so a repository collects
+ * only one such file, and overwriting it does no harm.
  */
 const CONTENTS = 'homelab uses this file to test that backups cannot be deleted or overwritten here.\n'
 /**
- * The folders to probe, because losing their files breaks a repository. `locks` is left out: even append-only servers
- * allow deletion there.
+ * The repository folders that must refuse deletions, because losing their files breaks the repository. `locks` is not
+ * tested: even append-only servers allow deletion there.
  */
 const FOLDERS = ['data', 'index', 'keys', 'snapshots']
 const REFUSED: ProbeResult = {isRefused: true}
@@ -23,8 +23,9 @@ const REFUSED: ProbeResult = {isRefused: true}
 type SendToObject = (method: Request['method'], body?: string) => Async<Reply>
 
 /**
- * Tries to overwrite and to delete a probe object with the login of a remote repository. Fails with `not-supported` for other
- * protocols than REST and S3, and with another kind if an answer is neither a success nor a refusal.
+ * Tests whether a remote repository is immutable by trying to overwrite and delete a test file with its credentials.
+ * Fails with `not-supported` for protocols other than REST and S3, and with another kind if a response is neither a
+ * success nor a refusal.
  */
 export function probeRepository(address: string, login: Login): Async<ProbeResult> {
   if (address.startsWith('rest:')) return probeRest(address.slice('rest:'.length), login)
@@ -33,8 +34,8 @@ export function probeRepository(address: string, login: Login): Async<ProbeResul
 }
 
 /**
- * Probes a REST server. It accepts only files that are named by their checksum, and restic tolerates such an extra file
- * only in `data`.
+ * Tests whether a restic REST server is append-only. The server accepts only files that are named by their checksum.
+ * The test file goes into `data`, the only folder where restic tolerates such an extra file.
  */
 function probeRest(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
@@ -53,7 +54,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
-    // An append-only server refuses a deletion before it checks whether the file exists.
+    // No test file is needed in the other folders, because an append-only server refuses a deletion before it checks
+    // whether the file exists.
     for (const folder of FOLDERS.slice(1)) {
       const reply = yield* probeIn(folder)('DELETE')
       if (reply.status === 404 || !(yield* isRefusal(reply))) return ok(allowed(`deleting files in ${folder}/`))
@@ -64,8 +66,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 }
 
 /**
- * Probes an S3 bucket. Policies and retention rules apply by prefix, so each folder gets a probe. restic ignores files
- * that are not named by an ID.
+ * Tests whether an S3 bucket refuses deletions. Each repository folder gets its own test file, because policies and
+ * retention rules apply by prefix. restic ignores these files, since their names are not IDs.
  */
 function probeS3(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
@@ -75,8 +77,8 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
       if (!result.isRefused) return ok(result)
     }
 
-    // Test access to the bucket policy by reading it, since changing it would not be harmless. A key that may only
-    // store backups cannot read it.
+    // Check whether this access key could remove the bucket policy. Trying that would be harmful, so only try to read
+    // the policy: a key that is limited to storing backups cannot.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
     return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy') : REFUSED)
@@ -84,8 +86,8 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
 }
 
 /**
- * Tries to delete and overwrite one object. Old versions in a versioned bucket do not count as protection, because
- * restic cannot read them.
+ * Tries to delete and overwrite one test file. Versioning in a bucket does not count as protection, because restic
+ * cannot read old versions.
  */
 function probeObject(request: SendToObject): Async<ProbeResult> {
   return safeTry(async function* () {
@@ -98,7 +100,7 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     const overwritten = yield* request('PUT', CONTENTS)
     if (!(yield* isRefusal(yield* request('DELETE')))) return ok(allowed('deleting files'))
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
-    // Check that the probe can be read, because a server would also refuse the deletion for a wrong login.
+    // Check that the test file can be read, because wrong credentials would also make the server refuse the deletion.
     const {body, status} = yield* request('GET')
     return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the test file: the server returned ${status}`)
   })

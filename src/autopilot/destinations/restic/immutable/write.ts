@@ -8,10 +8,10 @@ import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../s
 import {writeStream, type WriteContext} from '../write.js'
 
 /**
- * Stores a stream as a complete, signed snapshot in one step, because changing the tags later would delete the
- * snapshot. restic saves no snapshot unless the entire stream arrives. Fails with `not-supported` if the payload has no
- * stream, and like `writeStream`.
- * @param receipt without `sizeBytes`, the stream is read twice
+ * Uploads a stream to an immutable repository as a snapshot that has its final tags and signature from the start.
+ * Changing tags later is impossible there, because restic does so by deleting the old snapshot. No snapshot is saved
+ * unless the entire stream arrives. Fails with `not-supported` if there is no stream, and like `writeStream`.
+ * @param receipt the backup's metadata. If it has no `sizeBytes`, the stream is read an extra time to measure it.
  */
 export function writeFinal(
   writing: WriteContext,

@@ -4,10 +4,13 @@ import {sortKey, type IndexEntry} from './index-file.js'
 
 /** Limits the memory that a remote host's file list can take. It is enough for about three million files. */
 const MAX_LISTING_BYTES = 400 * 2 ** 20
-/** Separates the fields of a packed file. It sorts before every name, and occurs in no valid key. */
+/** Separates the fields in a `PackedFile` string. It sorts before every file name, and never occurs in a valid path. */
 const SEPARATOR = '\0\0'
 
-/** A `ListedFile` as one string, which sorts by `sortKey` and needs a third of the memory. */
+/**
+ * A `ListedFile` encoded as one string, which needs a third of the memory. These strings sort in the order of
+ * `sortKey`.
+ */
 export type PackedFile = string
 
 const FILES_PER_BLOCK = 1000
@@ -21,7 +24,7 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
-    // A slash can separate the entries, because a packed file never contains one.
+    // A slash can separate the entries, because the slashes in their paths have been replaced with NUL characters.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
   }
@@ -38,8 +41,8 @@ export class PackedList {
 }
 
 /**
- * Returns the files of a source in the order of the mirror's index, together with the source's warnings. Fails like
- * `FileSet.list`.
+ * Lists the files to back up, sorted by `sortKey` so that they can be compared with the previous backup's index. Also
+ * returns any warnings. Fails like `FileSet.list`.
  */
 export function sortedListing(files: FileSet): Async<[PackedList, readonly string[]]> {
   const listing: PackedFile[] = []
@@ -75,7 +78,10 @@ export function unpack(file: PackedFile): ListedFile {
   }
 }
 
-/** Calls `visit` for each listed file, with its entry in the index if it has one. */
+/**
+ * Calls `visit` for each file to back up, together with that file's entry from the previous backup's index, if there is
+ * one.
+ */
 export async function joinIndex(
   listing: PackedList,
   index: AsyncIterable<IndexEntry>,

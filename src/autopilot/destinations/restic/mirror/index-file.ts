@@ -7,7 +7,7 @@ import type {FileEntry} from '../../../catalog/records.js'
 export const INDEX_FILE = '/.homelab-index.jsonl'
 
 export interface IndexEntry extends TarEntry {
-  /** Checksum of a regular file. Holes count as zeros. */
+  /** Checksum of a regular file. The holes of a sparse file count as zeros. */
   readonly sha256?: string | undefined
   /** See `ListedFile.fingerprint`. */
   readonly fingerprint?: string | undefined
@@ -16,12 +16,14 @@ export interface IndexEntry extends TarEntry {
   readonly revision?: number | undefined
 }
 
-/** Returns a string that sorts as restic walks a snapshot: by bytes, and each directory directly before its contents. */
+/**
+ * Returns a sort key for a path that gives restic's order: by bytes, with each directory directly before its contents.
+ */
 export function sortKey(path: string): string {
   return path.slice(1).replaceAll('/', '\0')
 }
 
-/** Parses an index. Throws if it is malformed. */
+/** Parses the index file that holds the metadata of a snapshot's files. Throws if it is malformed. */
 export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, undefined> {
   for await (const line of splitRecords(chunks, '\n')) {
     const entry = JSON.parse(line) as IndexEntry
@@ -32,15 +34,16 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 }
 
 /**
- * Returns a function that turns each further name of a file into a hard link. The snapshot has the contents under every name,
- * so any subset of the entries is complete.
+ * Returns a function that restores hard links: when an inode is seen again, the entry becomes a link to its first name.
+ * The snapshot stores the contents under every name, so this also works when restoring only some files.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()
   return (entry) => {
     const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
     if (inode === undefined) return entry
-    // Link two names only if their contents match too, because the file may have been replaced between the two reads.
+    // Hard-link two names only if their contents match too, because the file may have been replaced while the backup
+    // was reading them.
     const key = `${inode} ${type} ${sha256 ?? entry.link}`
     const first = firstNames.get(key)
     if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}
@@ -49,7 +52,7 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   }
 }
 
-/** Returns the files of an index as they would be listed from a tar archive. */
+/** Converts a snapshot's index file to a file list, in the same form as for a tar archive. */
 export async function* listIndex(chunks: Chunks): AsyncGenerator<FileEntry> {
   const linked = hardLinker()
   for await (const entry of readIndex(chunks)) {

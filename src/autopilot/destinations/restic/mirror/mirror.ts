@@ -16,27 +16,36 @@ const ZEROS = Buffer.alloc(2 ** 16)
 /** Limits the memory that the file attributes from a remote host can take. */
 const MAX_METADATA_BYTES = 2 ** 28
 
-/** The entries that were read from the source, as JSON to save memory. Undefined for a file that has been deleted. */
+/**
+ * The metadata of the files fetched from the host, by path, as JSON to save memory. The value is undefined for a file
+ * that has been deleted.
+ */
 type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
 
-/** The files that restic should find in the mirror, for checking its summary afterwards. */
+/**
+ * The numbers of files that restic should report after backing up the staging folder. They are compared with restic's
+ * summary to detect a wrong backup.
+ */
 export interface ExpectedFiles {
   /** Number of regular files, including the index. */
   readonly files: number
   /**
-   * Number of files with real contents instead of placeholders. Each differs from the parent snapshot in size or time.
+   * Number of files that were fetched with their contents, and that restic should therefore report as new or changed.
+   * All other files are empty placeholders.
    */
   readonly filled: number
   /**
-   * False if another process has modified a fetched file since the update. All later backups would inherit the wrong
-   * contents.
+   * False if another process has modified a fetched file in the staging folder. restic may then have stored wrong
+   * contents, which all later backups would inherit.
    */
   isUntouched(): Async<boolean>
 }
 
 /**
- * A local stand-in for the files of a service, which restic backs up. Only changed files have contents, and only until restic has
- * read them. The mirror is a cache: the index of a snapshot is enough to rebuild it. Methods fail with `not-supported` if the
+ * A local staging folder (the mirror) that lets restic back up the files of another host. Unchanged files are empty
+ * placeholders with the right size and time, which restic does not read. Changed files have their contents only until
+ * restic has read them.
+ * The folder is a cache, and can be rebuilt from the index file in a snapshot. Methods fail with `not-supported` if the
  * cache folder cannot hold the files.
  */
 export class Mirror {
@@ -44,7 +53,7 @@ export class Mirror {
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /** Path of the file that names the snapshot tree to which the index belongs. */
+  /** Path of the file that records which restic snapshot (by tree ID) the local index file describes. */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -56,7 +65,10 @@ export class Mirror {
     this.#state = path.join(folder, 'state')
   }
 
-  /** Creates the mirror, and returns the ID of the snapshot tree that its index describes, if that is certain. */
+  /**
+   * Creates the staging folder if needed. Returns the tree ID of the restic snapshot that its index file describes, or
+   * undefined if that is not certain.
+   */
   open(): Async<string | undefined> {
     return this.#try(async () => {
       fs.mkdirSync(this.root, {recursive: true, mode: 0o700})
@@ -69,7 +81,7 @@ export class Mirror {
     })
   }
 
-  /** Records that the mirror's current index belongs to this snapshot tree. */
+  /** Records that the current index file describes the restic snapshot with this tree ID. */
   recordSnapshot(tree: string): Async<void> {
     return this.#try(() => fs.writeFileSync(this.#state, `${tree} ${this.#checksum}`))
   }
@@ -78,7 +90,7 @@ export class Mirror {
     return fs.createReadStream(this.#index)
   }
 
-  /** Replaces the index with that of a snapshot. Throws the errors of the filesystem. */
+  /** Replaces the local index file with the one from a snapshot. Throws filesystem errors. */
   async replaceIndex(chunks: Chunks | Iterable<Uint8Array>): Promise<void> {
     await pipeline(chunks, fs.createWriteStream(this.#index, {mode: 0o600}))
     this.#checksum = await sha256Of(this.readIndex())
@@ -91,7 +103,7 @@ export class Mirror {
     })
   }
 
-  /** Returns the listed files that are not in the index, or have changed. */
+  /** Returns the files that are new or have changed since the previous backup, according to its index file. */
   changedFiles(listing: PackedList, hasParent: boolean): Async<PackedList> {
     return this.#try(async () => {
       if (!hasParent) await this.replaceIndex([])
@@ -104,7 +116,10 @@ export class Mirror {
     })
   }
 
-  /** Fetches files from the source. They are saved under numbers, so that untrusted file names are not used yet. */
+  /**
+   * Downloads a batch of files from the host. They are first saved under numeric names, because the host's file names
+   * are untrusted.
+   */
   fetch(source: FileSet, batch: readonly PackedFile[], maxBytes: number): Async<[Fetched, readonly string[]]> {
     const fetched = new Map(batch.map((file) => [unpack(file).path, undefined as ReturnType<Fetched['get']>]))
     let count = 0
@@ -126,18 +141,21 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A missing file is acceptable only if tar has warned that it was deleted. Database copies are never deleted
-      // during a backup.
+      // A requested file may be missing only if tar has warned that it was deleted. Temporary database copies must
+      // never be missing, because nothing deletes them during a backup.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
     })
   }
 
-  /** Brings the files and the index up to date. A changed file that was not fetched yet keeps its old version. */
+  /**
+   * Updates the staging folder and its index file with the fetched files. A changed file that was not fetched yet keeps
+   * its old version.
+   */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
-    // tar also pads a file with zeros after a read error, and the fingerprint does not show that. Make the next backup
-    // read the file again.
+    // tar pads a file with zeros if the file shrank, but also after a read error, which leaves its size and time
+    // unchanged. Drop the fingerprints, so that the next backup reads these files again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
@@ -168,8 +186,8 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
-      // Derive the index file's time from its contents, so that restic rereads it exactly when it has changed, even
-      // after the mirror was rebuilt.
+      // Derive the index file's modification time from its checksum. restic then rereads the file exactly when its
+      // contents have changed, even after the staging folder was rebuilt.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
       this.#checksum = checksum
@@ -180,7 +198,10 @@ export class Mirror {
     })
   }
 
-  /** Frees the space of the fetched files. Never fails, because the next update repairs what is left. */
+  /**
+   * Frees disk space by replacing the fetched files with empty placeholders. Errors are ignored, because the next
+   * backup cleans up what is left.
+   */
   async release(): Promise<void> {
     await this.#try(() => this.#hollow?.())
     this.#hollow = undefined
@@ -189,7 +210,7 @@ export class Mirror {
     })
   }
 
-  /** Deletes the mirror. Never fails. */
+  /** Deletes the staging folder. Never fails. */
   async remove(): Promise<void> {
     await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
   }
@@ -206,7 +227,10 @@ export class Mirror {
   }
 }
 
-/** Makes sure that restic reads a fetched file, even if its size and modification time are those of the stored version. */
+/**
+ * Gives a fetched file a new revision number if its size and modification time are unchanged. restic would otherwise
+ * skip the file and keep its old contents.
+ */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)
   return looksUnchanged && entry.type === 'file'

@@ -24,11 +24,14 @@ import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './i
 export interface SnapshotReader {
   /** Passes the contents of a file to `sink`, or a tar archive with the contents of a directory. */
   dump(path: string, sink: Sink): Async<void>
-  /** Records that the snapshot does not match its index, and fails with `check-failed`. */
+  /** Records that the snapshot's files do not match its index file, and fails with `check-failed`. */
   damaged(reason: string): Async<never>
 }
 
-/** Returns a snapshot as the tar archive that its source would have written: the index has the metadata, restic the contents. */
+/**
+ * Converts a snapshot of remote files back to a tar archive. The file metadata comes from the snapshot's index file,
+ * and the contents from `restic dump`.
+ */
 export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
   return {
     format: 'tar',
@@ -91,7 +94,7 @@ function readArchive(reader: SnapshotReader, root: string, sink: Sink): Async<vo
       needed === 'nothing'
         ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
         : await reader.dump(target, (data) => sink(archive(data)))
-    // If restic failed, its message explains why the data ended.
+    // If restic itself failed, report its error instead of damage, because that explains why the data ended early.
     const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
     if (isDamaged) return reader.damaged(defect!)
     return read

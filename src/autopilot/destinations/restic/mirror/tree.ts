@@ -3,19 +3,22 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * Revisions are encoded in steps of 1/64 s. That is exact both as a binary fraction and in microseconds, so every
- * runtime sets the same time.
+ * A file's revision number is stored in its modification time, in steps of 1/64 s. Such steps are exact both in
+ * floating point and in microseconds, so Node.js and Bun set the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
 const MAX_SECONDS = 2 ** 31 - 2
 /**
- * A file with up to this many blocks counts as a placeholder, because some filesystems report a few blocks for a file
- * without data.
+ * A file that occupies at most this many disk blocks counts as an empty placeholder, because some filesystems report a
+ * few blocks for a sparse file without data.
  */
 const MAX_PLACEHOLDER_BLOCKS = 16
 
-/** Returns the modification time of a file in the mirror, in seconds. restic reads a file only if this or its size has changed. */
+/**
+ * Returns the modification time to set on a file in the staging folder, in seconds. restic reads a file only if this
+ * time or the size has changed.
+ */
 export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
   return Math.min(Math.max(Math.floor(Number(mtime)), 0), MAX_SECONDS) + revision / REVISIONS
 }
@@ -23,19 +26,23 @@ export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
 interface OpenDirectory {
   /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
-  /** The names in the directory that no entry has claimed yet. */
+  /**
+   * The existing names in the directory that have not been matched with a backup entry yet. Those left at the end are
+   * deleted.
+   */
   readonly unclaimed: Set<ByteString>
   /** The index entry of the directory. Absent for a directory above the backed-up paths. */
   readonly entry?: IndexEntry | undefined
 }
 
 /**
- * Makes a folder match an index, whatever it contained before. Whatever already matches is left untouched, because restic would
- * store a new ctime. Files get no contents unless they are provided: they are sparse placeholders with the right size and time.
+ * Makes the staging folder match a list of files, whatever it contained before. Files that already match are left
+ * untouched, because restic would store their new ctime. Files whose contents are not provided become sparse
+ * placeholders with the right size and time.
  *
- * The entries come from another host. Each name is claimed once, new names are created exclusively, and only real directories
- * are entered, so nothing is written through a symbolic link. Devices, FIFOs and setuid bits exist only in the index. All methods
- * throw the errors of the filesystem.
+ * The list comes from another host and is untrusted. To avoid writing through a symbolic link, each name is used only
+ * once, new files are created exclusively, and only real directories are entered. Devices, FIFOs and setuid bits are
+ * not created, only recorded in the index file. All methods throw filesystem errors.
  */
 export class MirrorTree {
   readonly #root: ByteString
@@ -65,7 +72,7 @@ export class MirrorTree {
     else if (type === 'file') this.#addFile(entry, contents)
   }
 
-  /** Removes all files from the mirror that were not passed to `add`. */
+  /** Removes all files from the staging folder that were not passed to `add`. */
   finish(): void {
     while (this.#open.length > 0) this.#leave()
   }
@@ -123,7 +130,10 @@ export class MirrorTree {
     this.#setMetadata(file, entry)
   }
 
-  /** Claims a name. Returns the stats of the existing file if `canStay` accepts it, and otherwise removes that file. */
+  /**
+   * Prepares a path for a new entry. If a file exists there and `canStay` accepts it, returns its stats. Otherwise
+   * deletes that file.
+   */
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
     const name = path.slice(prefix.length)
@@ -153,8 +163,8 @@ export class MirrorTree {
   }
 
   /**
-   * Sets the metadata that a restore with plain restic should produce. The owner keeps the permissions that restic and
-   * the next run need.
+   * Sets a file's owner, mode and time, so that restoring it with restic alone gives the right metadata. The owner
+   * always gets the permissions needed to back up and update the file.
    */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
     const {gid, type, uid} = entry

@@ -23,7 +23,10 @@ const MAX_BATCH_BYTES = 32 * 2 ** 30
 const MAX_BATCH_FILES = 50_000
 /** The space that a file needs besides its contents. */
 const OVERHEAD_BYTES = 4096
-/** If more files than this have changed, `transfer` may end with an extra, empty batch. */
+/**
+ * If more files than this have changed, the backup may end with an extra snapshot that has no new contents. `transfer`
+ * explains why.
+ */
 const MANY_FILES = 1000
 
 const CONTENT_MISMATCH = failure('check-failed', 'the contents that restic read differ from the fetched files')
@@ -40,10 +43,10 @@ interface Stored {
 }
 
 /**
- * Stores a source file by file, and fetches only the files that have changed since the parent snapshot. If the host or
- * the cache folder does not allow that, stores the tar stream instead, with a warning. Fails with the failure of the
+ * Backs up remote files individually, fetching only those that have changed since the parent snapshot. If the host or
+ * the cache folder does not support that, stores one tar archive instead, with a warning. Fails with the failure of the
  * source, or like `Restic.run`.
- * @param mirrors the folder with the mirrors of all services
+ * @param mirrors the folder that contains the staging folders of all services
  * @param parentId a snapshot with a valid signature
  */
 export function writeMirror(
@@ -80,7 +83,10 @@ export function writeMirror(
   })
 }
 
-/** Returns the snapshot to build on, and makes sure that the mirror has its index. */
+/**
+ * Chooses the parent snapshot for an incremental backup, and makes sure that the staging folder has that snapshot's
+ * index file.
+ */
 function chooseParent(
   {mirror, writing: {repository, service}}: Transfer,
   previous: SnapshotRecord | undefined,
@@ -88,7 +94,8 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // An unfinished checkpoint snapshot has no signature, but its tree ID proves that this machine wrote its contents.
+    // A snapshot left by an interrupted backup is unsigned. It can still be trusted as the parent if its tree ID
+    // matches the one recorded on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -107,8 +114,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // Turning a file into a placeholder changes its ctime, so restic stores its directory again. After many changes, do
-    // that now with an empty batch. Otherwise the next backup would, and every copy would have to upload the result.
+    // Replacing a fetched file with a placeholder changes its ctime, so restic stores its directory again. If many
+    // files changed, take one more snapshot now to include that. Otherwise the next backup would contain all these
+    // directory changes, and every copy would have to upload them.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -117,7 +125,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
     const counted = withMeter(source, meter)
     let done = 0
     for (let parent = first; ;) {
-      // Use only part of the free space, because the repository may be on the same disk as the mirror.
+      // Use only half of the free space for fetched files, because the repository may be on the same disk as the
+      // staging folder.
       const maxBytes = (yield* mirror.freeBytes()) / 2
       const batch = yield* nextBatch(changed.from(done), maxBytes, mirror)
       done += batch.length
@@ -133,7 +142,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
       if (isLast) return ok({record, warnings: [...warnings]})
-      // Keep the checkpoint even if this upload fails. It is removed once the service has a new backup.
+      // Keep this intermediate snapshot even if the upload fails later, so that the next attempt can resume from it. It
+      // is removed once the service has a new backup.
       writing.uncommitted.delete(record.id)
       parent = record
     }
@@ -141,7 +151,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   return withCleanup(transferred, async () => meter?.end())
 }
 
-/** Counts the contents of all files that are read, across batches. */
+/** Wraps a file source to report progress: the bytes read so far, across all batches. */
 function withMeter(source: FileSet, meter: Meter): FileSet {
   let bytes = 0
   async function* count(chunks: Chunks): Chunks {
@@ -159,7 +169,7 @@ function withMeter(source: FileSet, meter: Meter): FileSet {
 }
 
 function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirror): Async<readonly PackedFile[]> {
-  // Files may grow between the listing and the read.
+  // Leave a safety margin, because files may grow between being listed and being read.
   const targetBytes = Math.min(maxBytes * 0.75, MAX_BATCH_BYTES)
   const batch: PackedFile[] = []
   let bytes = 0
@@ -183,21 +193,25 @@ interface Batch {
   readonly isLast: boolean
 }
 
-/** Backs up the mirror. Fails with `CONTENT_MISMATCH` if restic may have stored wrong contents, such as the zeros of a placeholder. */
+/**
+ * Runs restic on the staging folder. Fails with `CONTENT_MISMATCH` if restic may have stored wrong contents, such as
+ * the zeros of an empty placeholder file.
+ */
 function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
   return safeTry(async function* () {
     const comparison =
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // If the parent snapshot has lost the data of a file, restic reads the file again and reports an incomplete backup.
+    // If the parent snapshot has lost the data of a file, restic reads the empty placeholder instead, and reports an
+    // incomplete backup.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // restic counts a file as new or changed only if it has read it. If it read more files than were fetched, it has
-    // stored a placeholder.
+    // restic counts every file that it reads as new or changed. If it read more files than were fetched, it has stored
+    // an empty placeholder as if it were real data.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })

@@ -26,7 +26,7 @@ const RESTORED = / ([\d.]+ \w+), total \d+ \S+ ([\d.]+ \w+)/
 
 /**
  * Returns the environment variable that makes a restic command print one status line per second. By default, restic
- * prints none to a pipe, or 60 with `--json`. Commands whose output is data must not get the variable.
+ * prints no status to a pipe, or 60 lines per second with `--json`. Returns nothing for commands whose output is data.
  */
 export function statusVariables(command: string | undefined): Readonly<Record<string, string>> {
   return STATUS_COMMANDS.has(command) ? {RESTIC_PROGRESS_FPS: String(1000 / INTERVAL_MS)} : {}
@@ -51,7 +51,7 @@ export function followStatus(
     meter.set(bytes, totalBytes)
   }
 
-  // Before restic 0.16, a restore prints no status.
+  // Before restic 0.16, a restore prints no status, so measure its progress by the bytes that the process has written.
   const reportWritten = (): void => {
     const usage = usageOf(child)
     if (usage !== undefined) report(Math.max(0, usage.writtenBytes))

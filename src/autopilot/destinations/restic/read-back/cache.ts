@@ -4,8 +4,8 @@ import {codeOf} from '../../shared-folder.js'
 import {isSelected, type Selection} from './slices.js'
 
 /**
- * A restic cache for checking a remote repository. restic's normal cache also receives what restic uploads. This one has only what
- * the server has returned, so new index, snapshot and directory files are downloaded once, and old ones only when they are due.
+ * A separate restic cache for checking a remote repository. restic's normal cache is also filled during uploads, so a
+ * check that used it would not test the server's data. This cache holds only downloaded files.
  */
 export class CheckCache {
   /**

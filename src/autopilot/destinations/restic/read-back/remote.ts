@@ -39,16 +39,16 @@ export function listPacks({repository}: CheckedRepository): Async<string[]> {
 }
 
 /**
- * Checks a remote repository, and repairs it if the server allows that. Damage is recorded, not returned. Fails like
- * `runCheck`.
+ * Checks a remote repository, and repairs it if the server allows that. Any damage is stored in the repository's check
+ * history instead of being returned. Fails like `runCheck`.
  */
 export function checkRemote(checked: CheckedRepository, wanted: Selection): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
     let selection = memory.damagedPacks === undefined ? 'all' : wanted
     let found = yield* checkAndConfirmDamage(checked, selection)
-    // Newly found damage suggests that the server has damaged other packs too, so read everything. Known damage does
-    // not trigger this download.
+    // If the check found new damage, read the entire repository, because other packs may be damaged too. Damage that
+    // was already known does not trigger this download.
     if (found.hasNewDamage && typeof selection !== 'string') {
       memory.recordDamage(memory.cause)
       selection = 'all'
@@ -57,7 +57,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 
     if (found.errors !== '' || found.damaged.length > 0) {
       if (!(await repair(checked, found))) return ok()
-      // restic reads no data while an index is damaged.
+      // Check again after the repair. If the index was damaged, also read the data now, because restic skipped it the
+      // first time.
       found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
       if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
     }
@@ -69,8 +70,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 }
 
 /**
- * Downloads the packs that were never read back, including those of interrupted uploads and of a prune. Fails like
- * `checkRemote`.
+ * Downloads and verifies the packs that have not been verified yet, including those written by interrupted uploads or
+ * by a prune. Fails like `checkRemote`.
  */
 export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'written'): Async<void> {
   return safeTry(async function* () {
@@ -103,19 +104,19 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
 }
 
 /**
- * Checks the structure after a write, and returns true if every snapshot is complete. Only a check notices a pack that
- * the server has accepted but not kept, because no listing shows it. Fails like `runCheck`.
+ * Runs `restic check` after an upload, and returns true if every snapshot is complete. This detects packs that the
+ * server accepted but did not keep. Fails like `runCheck`.
  */
 export function checkWritten(checked: CheckedRepository): Async<boolean> {
-  // Check without a lock, which would wait for the uploads of other machines. Their prunes can then cause false errors,
-  // so confirm any errors.
+  // Check without a lock, to avoid waiting for uploads from other machines. A concurrent prune can then cause false
+  // errors, so any error is confirmed with a second check.
   return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
     return BROKEN_FILE.test(stderr) ? checkRemote(checked, 'none').map(() => false) : ok(false)
   })
 }
 
-/** Runs `restic check`, confirms the packs that it complains about, and records them. */
+/** Runs `restic check`, downloads the packs that it reports to confirm that they are damaged, and records them. */
 function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection): Async<CheckReport> {
   return safeTry(async function* () {
     const {cache, memory} = checked
@@ -136,8 +137,8 @@ function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection)
       known.filter(({id}) => remaining.has(id)),
     )
 
-    // Confirm the reported packs. restic also reports a pack after a network error, and a repair would then discard
-    // intact data.
+    // Download each reported pack to confirm the damage. restic also reports a pack after a network error, and
+    // repairing it would then discard intact data.
     const [mentioned, forged] = [shortIdsIn(errors), forgedPacks(errors)]
     const suspects = packs.filter((id) => mentioned.has(shortId(id)) && !earlier.some((pack) => pack.id === id))
     const mismatched = new Set(yield* findDamaged(checked, suspects))
@@ -151,8 +152,8 @@ function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection)
 }
 
 /**
- * Returns the recorded packs that are still damaged, since someone may have restored them. Stops at the first damaged
- * one, so that this costs one download a day.
+ * Rechecks the packs recorded as damaged, because someone may have replaced them with intact copies. Stops at the first
+ * pack that is still damaged, which limits the cost to one download a day.
  */
 function stillDamaged(checked: CheckedRepository, packs: readonly DamagedPack[]): Async<readonly DamagedPack[]> {
   return safeTry(async function* () {
@@ -176,8 +177,8 @@ async function repair(checked: CheckedRepository, {damaged, errors}: CheckReport
   const folder = salvages ? cache.emptyRepairFolder() : undefined
   if (errors === '' && folder === undefined) return false
   const repaired = await safeTry(async function* () {
-    // Rebuild the index first only if it is broken, since `repair packs` needs it. A rebuild drops truncated packs,
-    // whose intact data could otherwise be salvaged.
+    // `restic repair packs` needs a readable index, so rebuild a broken one first. Do not rebuild it otherwise: that
+    // drops truncated packs, whose intact data could still be saved.
     if (BROKEN_INDEX.test(errors)) yield* repository.rebuildIndex(['--no-cache'])
     if (folder !== undefined) yield* salvage(repository, damaged, folder)
     yield* repository.rebuildIndex(['--no-cache'])
@@ -191,7 +192,8 @@ async function repair(checked: CheckedRepository, {damaged, errors}: CheckReport
 }
 
 /**
- * Reads new packs, remembers the intact ones even after a failure, and returns the damaged ones.
+ * Verifies new packs by downloading them, and returns the damaged ones. The intact ones are recorded as verified even
+ * if a later download fails.
  * @param packs all packs of the repository
  */
 function readBackPacks(

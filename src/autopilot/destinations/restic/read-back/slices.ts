@@ -1,11 +1,20 @@
 import * as z from 'zod/mini'
 import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
 
-/** The most slices that a repository can have, because restic assigns a pack to a slice by the first byte of its ID. */
+/**
+ * A repository is verified in slices, one subset of its packs at a time. There can be at most 256, because restic
+ * assigns packs to subsets by the first byte of their ID.
+ */
 const MAX_SLICES = 256
-/** Above this number of slices, use only divisors of 256. Other numbers would give slices of very different sizes. */
+/**
+ * When a repository is verified in more subsets than this, their number must divide 256. Other numbers would give
+ * subsets of very different sizes.
+ */
 const MAX_UNEVEN_SLICES = 32
-/** If the budget changes by more than this factor, a new cycle begins without waiting for the end of the current one. */
+/**
+ * If the amount of data to verify per day changes by more than this factor, the cycle through the repository restarts
+ * immediately.
+ */
 const RESTART_FACTOR = 2
 /** Absorbs rounding errors, so that 28 times 1/28 is a complete cycle. */
 const EPSILON = 1e-9
@@ -20,16 +29,16 @@ export interface Slice {
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
-  /** The day up to which the budget was credited, in days since 1970. */
+  /** The last day whose verification allowance has been added to `credit`, in days since 1970. */
   day: z.int(),
-  /** The slice to read next. */
+  /** The number of the repository subset to verify next. */
   index: z.int(),
   count: z.int(),
-  /** The share of the repository that may be read now. */
+  /** The unused verification allowance, as a share of the repository's data. */
   credit: z.number(),
 })
 
-/** The position in the cycle that reads every slice once. */
+/** The progress of verifying a repository in daily subsets, until all of its data has been read once. */
 export type Rotation = z.infer<typeof rotationSchema>
 
 export function isSelected(selection: Selection, id: string): boolean {
@@ -38,8 +47,8 @@ export function isSelected(selection: Selection, id: string): boolean {
 }
 
 /**
- * Credits the read budget for the days since the last call.
- * @param share of the repository, per day
+ * Increases the amount of data that may be verified, by the daily allowance for each day since the last call.
+ * @param share the daily allowance, as a share of the repository
  * @param today in days since 1970
  */
 export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
@@ -53,8 +62,8 @@ export function creditBudget(rotation: Rotation | undefined, share: number, toda
 }
 
 /**
- * Returns the next slice that the budget allows to read, and the rotation state after that read. Returns undefined if
- * no read is due.
+ * Returns the next subset of the repository to verify, and the progress to store afterwards. Returns undefined if the
+ * verification allowance is used up.
  */
 export function nextRead(rotation: Rotation): {readonly selection: Selection; readonly after: Rotation} | undefined {
   const {count, credit, index} = rotation
@@ -63,7 +72,10 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
   return {selection: {index, count}, after: {...rotation, index: (index + 1) % count, credit: credit - 1 / count}}
 }
 
-/** Returns the number of slices for a daily share. It is rounded down, so that a day needs at most one slice. */
+/**
+ * Returns how many subsets to divide a repository into, given the share to verify per day. It is rounded down, so that
+ * at most one subset is read per day.
+ */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))
   return days <= MAX_UNEVEN_SLICES ? days : 2 ** Math.floor(Math.log2(days))

@@ -1,7 +1,7 @@
 /**
- * A restic repository as its server sees it. An intruder with the password and the signing key can forge everything inside a file,
- * but not the time at which the server stored it. An append-only repository at any moment consists of the files that had arrived
- * by then.
+ * Reads the upload times of a restic repository's files on its server. An intruder with the password and the signing
+ * key can forge the contents of a file, but not the time at which the server stored it. In an append-only repository,
+ * these times show exactly which files existed at any moment.
  */
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
@@ -20,7 +20,10 @@ export interface Arrival {
   readonly name: string
   /** Path of the entry, relative to the repository. */
   readonly path: string
-  /** The modification time, in ms since 1970. The REST protocol has no way to set it. */
+  /**
+   * The file's modification time, in ms since 1970. This is its upload time, because restic's REST protocol gives
+   * clients no way to change it.
+   */
   readonly arrivedAt: number
   readonly sizeBytes: number
 }
@@ -40,7 +43,10 @@ export function repositoryFolder(address: string, cwd: string): Result<string, F
   })
 }
 
-/** Lists the files of a repository in the order of their arrival. Fails with `refused`. */
+/**
+ * Lists the files of a repository in the order in which they were uploaded. Fails with `refused` if the folder cannot
+ * be read.
+ */
 export function listArrivals(folder: string, kinds: readonly Arrival['kind'][] = KINDS): Result<Arrival[], Failure> {
   const entriesOf = (kind: Arrival['kind'], parent: string): Arrival[] =>
     fs.readdirSync(path.join(folder, parent)).flatMap((name) => {
@@ -58,15 +64,18 @@ export function listArrivals(folder: string, kinds: readonly Arrival['kind'][] =
   )
 }
 
-/** Returns when each snapshot arrived, in ms since 1970, by its ID. Fails with `refused`. */
+/**
+ * Returns the upload time of each snapshot, in ms since 1970, by its ID. Fails with `refused` if the folder cannot be
+ * read.
+ */
 export function snapshotArrivals(folder: string): Result<Map<string, number>, Failure> {
   return listArrivals(folder, ['snapshots']).map((files) => new Map(files.map((file) => [file.name, file.arrivedAt])))
 }
 
 /**
- * Returns a fingerprint of the snapshots that had arrived by a time (ms since 1970). Snapshot IDs are checksums of
- * their contents, so a client that computes the same value has exactly these backups. The user passes it on by hand,
- * because any file could have been planted.
+ * Returns a hash of the IDs of the snapshots that were uploaded by a given time (ms since 1970). If the client computes
+ * the same hash as the server, it sees exactly those backups. The user copies the hash by hand, because an intruder
+ * could forge any file in the repository.
  */
 export function fingerprintOf(snapshotIds: readonly string[], time: number): string {
   const text = JSON.stringify([time, snapshotIds.toSorted()])

@@ -13,8 +13,9 @@ import {fingerprintOf, snapshotArrivals} from './arrivals.js'
 import {forgerySigns, isoTime} from './signs.js'
 
 /**
- * Returns the snapshots that provably arrived by the cutoff. restic cannot ask a server for arrival times, so a remote repository
- * must match the fingerprint of its quarantine. Fails with `refused` otherwise.
+ * Returns the snapshots that were provably uploaded before a break-in. restic cannot get upload times from a remote
+ * server, so a remote repository must match the fingerprint printed by `repository quarantine` on that server. Fails
+ * with `refused` otherwise.
  */
 export function arrivedBy(
   {folder, name}: Repository,
@@ -35,8 +36,8 @@ export function arrivedBy(
 }
 
 /**
- * Returns the signs of forgery among the backups that a recovery would accept. Only a restic repository can show any.
- * Fails like `findRepository` and `Restic.run`.
+ * Describes any signs that an intruder has forged backups at a destination. Only restic repositories are checked. Fails
+ * like `findRepository` and `Restic.run`.
  */
 export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSettings): Async<string[]> {
   return safeTry(async function* () {
@@ -50,8 +51,8 @@ export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSet
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // A remote repository has no arrival times, so the only visible signs of forgery are a flood of similar dates,
-      // and dates in the future.
+      // Upload times are unknown for a remote repository, so use the snapshots' own dates. That still reveals unusually
+      // many snapshots on one day, and dates in the future.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

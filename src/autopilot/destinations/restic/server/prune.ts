@@ -30,19 +30,22 @@ export interface PruneContext {
 }
 
 export interface PrunePlan {
-  /** The snapshots, in order of arrival. */
+  /** The snapshots, in the order in which they were uploaded. */
   readonly snapshots: readonly ArrivedSnapshot[]
   readonly expired: ReadonlySet<ArrivedSnapshot>
   /** Signs of forged snapshots, from `forgerySigns`. */
   readonly signs: readonly string[]
-  /** Fails with `check-failed` if the repository is damaged or has forged data, and with `locked`. A failure deletes nothing. */
+  /**
+   * Performs the prune. Fails with `check-failed` if the repository is damaged or has forged data, and with `locked` if
+   * it is in use. Nothing is deleted after a failure.
+   */
   apply(onPhase: (text: string) => void): Async<{readonly freedBytes: number}>
 }
 
 /**
- * Plans the prune of an append-only repository in its folder on the server, by the arrival of its snapshots. Changes
- * nothing. Fails with `authentication` for a wrong password, with `refused` if the folder cannot be read, and like
- * `Restic.run`.
+ * Plans to prune an append-only repository directly on its server. Retention uses the upload times of the snapshots,
+ * which clients cannot forge. Changes nothing. Fails with `authentication` for a wrong password, with `refused` if the
+ * folder cannot be read, and like `Restic.run`.
  */
 export function planPrune(context: PruneContext, rules: ArrivalRules): Async<PrunePlan> {
   const {clock, folder, password, programs} = context
@@ -72,7 +75,7 @@ export function planPrune(context: PruneContext, rules: ArrivalRules): Async<Pru
   })
 }
 
-/** Returns the next step after signs of a break-in. */
+/** Returns the advice to show when a repository has signs of a break-in. */
 export function quarantineHint(folder: string): string {
   return `After a break-in, first quarantine the files that were uploaded since: homelab autopilot repository quarantine ${shellWord(folder)} --after WHEN`
 }
@@ -101,8 +104,8 @@ function prune(
       const before = yield* listArrivals(folder, ['data', 'index', 'snapshots'])
       yield* change(() => {
         keepLinks(folder, undo, before)
-        // Delete the snapshot files directly. `restic forget` does no more than that, and a flood of forged IDs would
-        // not fit on its command line.
+        // Delete the snapshot files directly, which is all that `restic forget` does. If an intruder has added many
+        // snapshots, their IDs would not fit on restic's command line.
         for (const {id} of expired) fs.rmSync(path.join(folder, 'snapshots', id), {force: true})
       })
       onPhase('delete unused data')
@@ -114,7 +117,8 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // Create the undo folder before checking for others, so that two prunes that start together see each other.
+    // Create this prune's undo folder before looking for those of other prunes, so that two prunes that start at the
+    // same time notice each other.
     const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -154,16 +158,16 @@ function requireOwner(folder: string, created: string): Result<void, Failure> {
 }
 
 function checkFailure(failed: Failure, folder: string): Failure {
-  // restic retries a missing file as if a server were unreachable.
+  // Treat `unreachable` as damage too, because restic retries a missing file in the same way as an unreachable server.
   if (failed.kind !== 'task-failed' && failed.kind !== 'unreachable') return failed
   const message = `nothing was deleted, because ${folder} has damaged or forged data: ${failed.message}`
   return {kind: 'check-failed', message, hint: `For details: restic check --read-data. ${quarantineHint(folder)}`}
 }
 
 /**
- * Backdates the files that a prune has verified to the repository's creation, so that a quarantine leaves them in
- * place. They may hold old data that restic has repacked or kept as a later duplicate. The check has proven that their
- * contents match their IDs, so they are harmless even if an intruder sent them.
+ * Backdates the data and index files that a prune has verified, so that `repository quarantine` does not remove them as
+ * recent uploads. Old backups may depend on them, because a prune moves old data into new files. This is safe even for
+ * files sent by an intruder, because the check has verified their contents.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

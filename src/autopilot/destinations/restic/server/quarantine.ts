@@ -8,16 +8,17 @@ import {restoreLinks, undoFolders} from './undo.js'
 const NEEDED = ['snapshots', 'keys', 'index'] as const
 
 export interface Quarantine {
-  /** The files that arrived after the cutoff time. */
+  /** The files that were uploaded after the break-in. */
   readonly late: readonly Arrival[]
-  /** The snapshots that remain after the quarantine, in order of arrival. */
+  /** The snapshots that remain after the suspect files are moved out, in the order in which they were uploaded. */
   readonly snapshots: readonly Arrival[]
   readonly fingerprint: string
 }
 
 /**
- * Finds what has arrived in a repository after a time (ms since 1970). This reads no file, so it needs no password, and no forged
- * file can disturb it. Fails with `refused` if no usable repository would be left.
+ * Finds the files that were uploaded to a repository after a given time (ms since 1970). Only modification times are
+ * read, so no password is needed and forged contents have no effect. Fails with `refused` if the repository would be
+ * unusable without those files.
  */
 export function planQuarantine(folder: string, time: number): Result<Quarantine, Failure> {
   return safeTry(function* () {

@@ -18,14 +18,13 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the expired snapshots, based on when they arrived and not on their own dates.
+ * Returns the expired snapshots, based on their upload times, because their own dates can be forged.
  *
- * The rules define restore points: midnights (UTC) at the start of recent days, weeks and months. For each point, every
- * service keeps all snapshots of the last day before it on which any arrived. That choice depends only on earlier
- * arrivals, so no later upload can displace a snapshot. The points count back from the last arrival, so the history is
- * kept when the backups stop.
+ * The rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each point, every
+ * service keeps all snapshots from its last upload day before that point. Later uploads therefore cannot push out older
+ * snapshots. The points are counted back from the latest upload, so old snapshots are kept if backups stop.
  *
- * Snapshots of other programs are never returned.
+ * Snapshots made by other programs are never returned.
  * @param now ms since 1970
  */
 export function expiredSnapshots(
@@ -69,11 +68,12 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // A restore point before the first arrival keeps the first day. After a move to a new disk, the whole history arrived
-  // on that day.
+  // For a restore point that is older than all uploads, keep the snapshots of the first upload day. If the repository
+  // was moved to a new disk, its whole history has that upload day.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
-  // Holds need no verification, because a forged hold can only keep more snapshots.
+  // Snapshot tags can ask to keep earlier backups from deletion. These requests need no signature check, because a
+  // forged one can only keep more snapshots.
   const holds = newest.flatMap((snapshot) => receiptOf(snapshot, '').findings ?? []).flatMap(({holds = []}) => holds)
   const heldRuns = new Set<string | undefined>(holds.map(({run}) => run))
   return series.filter((snapshot) => keptDays.has(dayOf(snapshot.arrivedAt)) || heldRuns.has(tagValue(snapshot, 'run')))

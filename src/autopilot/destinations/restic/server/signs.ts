@@ -7,12 +7,15 @@ import {dayOf, type ArrivedSnapshot} from './retention.js'
 const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
-/** Snapshots that arrive within this time may be out of order, because copying a repository sends them in any order. */
+/**
+ * Snapshots uploaded within this time of each other may be out of date order without being suspicious, because copying
+ * a repository sends them in any order.
+ */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
 /**
- * Returns the signs of forged snapshots: a flood of snapshots, or dates that do not match their arrival times. A
- * careful intruder leaves no such signs, so nothing may rely on their absence.
+ * Describes signs of forged snapshots: unusually many uploads, or dates that do not match the upload times. A careful
+ * intruder leaves no such signs, so an empty result proves nothing.
  * @param notAfter dates up to this time (ms since 1970) never count as being in the future
  */
 export function forgerySigns(snapshots: readonly ArrivedSnapshot[], notAfter = 0): string[] {
@@ -36,8 +39,8 @@ function isMany(found: readonly ArrivedSnapshot[]): boolean {
 }
 
 /**
- * Returns the snapshots that are dated before one that arrived earlier. The autopilot never sends those, because it
- * only sends its newest backup.
+ * Returns the snapshots that were uploaded after a snapshot with a later date. That is suspicious, because the
+ * autopilot only ever uploads its newest backup.
  */
 function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
   let settled = 0
@@ -50,8 +53,9 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
 }
 
 /**
- * Describes the days on which unusually many snapshots arrived. A weekly backup of many services does not count.
- * Neither does the first day, on which a moved repository may have received its whole history.
+ * Describes the days on which suspiciously many snapshots were uploaded. Only repeated snapshots of a service count, so
+ * backing up many services on one day is fine. The first day is skipped, because a moved repository receives its whole
+ * history then.
  */
 function floods(sorted: readonly ArrivedSnapshot[]): string[] {
   const days = [...groupBy(sorted, ({arrivedAt}) => dayOf(arrivedAt)).values()]

@@ -1,6 +1,7 @@
 /**
- * A prune keeps hard links to all files until it has verified its result. An intruder can upload an index between a check and
- * `restic prune`, and make restic delete good data as a duplicate of forged data.
+ * Makes a prune reversible by keeping hard links to all repository files until the result is verified. This guards
+ * against an intruder who uploads a forged index just before `restic prune`, which would make restic delete good data
+ * as a duplicate.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -9,8 +10,8 @@ import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
 /**
- * Matches the undo folders that a prune creates. An intruder can create other folders here, even with names that are
- * not valid UTF-8 and so cannot be opened.
+ * Matches the folders in which a prune keeps hard links so that it can be undone. The pattern is strict, because an
+ * intruder can create folders with names that cannot be opened, such as invalid UTF-8.
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
@@ -44,9 +45,9 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Restores the files that a prune has deleted. If two files have the same name, the older one wins, so a planted undo
- * folder achieves no more than an upload.
- * @param until leaves out the files that arrived later, in ms since 1970
+ * Undoes a prune by moving its deleted files back from the undo folder. If a file already exists, the older version is
+ * kept, so an intruder cannot replace files by planting an undo folder.
+ * @param until skips files uploaded after this time, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {
   for (const name of linksIn(undo)) {

@@ -5,7 +5,7 @@ import type {Async} from '../../../catalog/payload.js'
 import type {Session, SoapCall} from './session.js'
 import {isFault, localizedFailure, Ref, type XmlNode} from './soap.js'
 
-/** Every ESXi host has these objects under the same IDs. */
+/** The IDs of built-in API objects, which are the same on every ESXi host. */
 export const HOST = new Ref('HostSystem', 'ha-host')
 export const DATACENTER = new Ref('Datacenter', 'ha-datacenter')
 export const VM_FOLDER = new Ref('Folder', 'ha-folder-vm')
@@ -91,7 +91,11 @@ export class Esxi {
     )
   }
 
-  /** Repeats a read until it returns a value, and tolerates short outages. Fails with `timeout` and the message `late`. */
+  /**
+   * Polls `read` until it returns a value, and tolerates short outages of the host. After `limitMs`, fails with
+   * `timeout`.
+   * @param late the error message for that timeout
+   */
   waitFor<T>(limitMs: number, late: string, read: () => Async<T | undefined>): Async<T> {
     const {clock} = this.session
     let failedPolls = 0

@@ -39,7 +39,10 @@ export function folderOf({datastore, path}: DatastorePath): DatastorePath {
   return {datastore, path: posix.dirname(path)}
 }
 
-/** Resolves a name in a `.vmx` file or a disk descriptor. Returns undefined if it does not lead into a datastore. */
+/**
+ * Resolves a file name from a `.vmx` file or a disk descriptor to a datastore path. Returns undefined if the file is
+ * outside all datastores.
+ */
 export function resolvePath(
   name: string,
   from: DatastorePath,
@@ -105,7 +108,10 @@ export function findInDatastoreRoots(esxi: Esxi, pattern: string): Async<readonl
   })
 }
 
-/** Creates a folder whose parent exists. Fails with `already-exists`, so that nothing is ever written into a foreign folder. */
+/**
+ * Creates a folder on a datastore. Its parent must exist. Fails with `already-exists` if the folder exists, so that a
+ * restore never writes into someone else's folder.
+ */
 export function makeFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> {
   const name = formatPath(folder)
   const parameters = {name, datacenter: DATACENTER, createParentDirectories: false}

@@ -10,7 +10,7 @@ export interface VirtualDisk {
   readonly slot: string
   /** The descriptor file at the top of the disk's snapshot chain. */
   readonly file: DatastorePath | undefined
-  /** Why the disk cannot be backed up: a snapshot does not freeze it, or its data is not in a file. */
+  /** Why the disk cannot be backed up: it is excluded from snapshots, or its data is not in a file. */
   readonly leftOut?: {readonly reason: string; readonly remedy: string}
 }
 

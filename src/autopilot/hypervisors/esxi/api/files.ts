@@ -9,7 +9,7 @@ import {brokenConnection, readBody, type HttpRequest} from './http.js'
 import {faultFailure} from './soap.js'
 import {orThrow, ThrownFailure} from './thrown.js'
 
-/** The pauses between attempts of a transfer that makes no progress. */
+/** The delays between retries of a file transfer that makes no progress. */
 export const RETRY_PAUSES_MS = [200, 2000, 10_000, 30_000, 60_000]
 
 /** Returns the size of a file in bytes. Fails with `not-found` or `locked`. */
@@ -107,7 +107,8 @@ function request(esxi: Esxi, file: DatastorePath, options: Omit<HttpRequest, 'pa
   let isFirst = true
   return session.authenticated(signal, ({cookie}) =>
     safeTry(async function* () {
-      // The first attempt has consumed the start of the stream, so only the caller can repeat the upload.
+      // An upload cannot be retried here after the login has expired, because its stream is partly consumed. The caller
+      // has to start again.
       if (!isFirst && options.body !== undefined) return fail('unreachable', `cannot ${action}: the login expired`)
       isFirst = false
       const response = yield* session.request({...options, path, headers: {...options.headers, Cookie: cookie}}, signal)

@@ -78,7 +78,7 @@ export function readBody(
   )
 }
 
-/** Returns the failure for a connection that ended after the request may have arrived. */
+/** Returns the failure for a connection that broke when the ESXi host may already have received the request. */
 export function brokenConnection({address}: Server, error: unknown, signal: AbortSignal | undefined): Failure {
   const details = {isSent: true}
   if (signal?.aborted === true) return failure('interrupted', 'interrupted', {details})

@@ -38,7 +38,7 @@ export interface SoapCall {
   readonly parameters?: Parameters
 }
 
-/** The login to one host. Operations that overlap share it, and the last one logs out. */
+/** The API session with one ESXi host. Concurrent operations share it, and the last one to finish logs out. */
 export class Session {
   /**
    * Limits concurrency to two calls and two transfers. Four requests at once is also the limit of Proxmox VE's ESXi
@@ -67,12 +67,12 @@ export class Session {
     return new ResultAsync(this.#limit.run('transfers', work))
   }
 
-  /** Runs `work` with a login, and once more with a new one if the session has expired. */
+  /** Runs `work` in a logged-in session. If the session has expired, logs in again and retries once. */
   authenticated<T>(signal: AbortSignal | undefined, work: (login: Login) => Async<T>): Async<T> {
     const first = this.#current(signal)
     return first.andThen(work).orElse((failed) => {
-      // The shared login may have been started by a health check that has since timed out. That must not fail this
-      // operation.
+      // Log in again if the shared login was cancelled by someone else, such as a health check that started it and then
+      // timed out.
       const isCutShort = failed.kind === 'interrupted' && signal?.aborted !== true
       if (!isCutShort && !isFault(failed, 'NotAuthenticated')) return err(failed)
       if (this.#login === first) this.#login = undefined

@@ -24,8 +24,8 @@ function flatten(trees: readonly XmlNode[] = []): VmSnapshot[] {
 }
 
 /**
- * Waits for a VM's running snapshot tasks, which a killed process may have started, and then lists its snapshots. Fails
- * like `listSnapshots`, or with `timeout`.
+ * Waits for a VM's snapshot tasks to finish, and then lists its snapshots. A killed run may have left such tasks
+ * running. Fails like `listSnapshots`, or with `timeout`.
  */
 export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
   return safeTry(async function* () {
@@ -83,8 +83,8 @@ export function revertToSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): A
 }
 
 /**
- * True if the host has removed a snapshot without merging its files, which then keep growing. Fails like
- * `Esxi.properties`.
+ * True if a VM needs disk consolidation: ESXi removed a snapshot without merging its files, which then keep growing.
+ * Fails like `Esxi.properties`.
  */
 export function needsConsolidation(esxi: Esxi, vm: Vm): Async<boolean> {
   return esxi

@@ -179,8 +179,8 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): Async<Vm
 }
 
 /**
- * Removes a VM from the inventory, and leaves its files. `Destroy_Task` would also delete the disks that it shares with
- * others. Fails like `Esxi.call`.
+ * Unregisters a VM, and keeps its files. It avoids `Destroy_Task`, which would also delete disks that are shared with
+ * other VMs. Fails like `Esxi.call`.
  */
 export function unregister(esxi: Esxi, {name, ref}: Pick<Vm, 'name' | 'ref'>): Async<unknown> {
   return esxi.call({action: `unregister ${name}`, method: 'UnregisterVM', target: ref})

@@ -25,7 +25,10 @@ const THAW_PAUSE_MS = 5000
 
 type Use<T> = (payload: Payload) => Async<T>
 
-/** Fails with `not-supported` if no backup of the VM could be restored. */
+/**
+ * Returns a VM's hardware. Fails with `not-supported` if the VM is encrypted or has a TPM, because its backup could not
+ * be restored.
+ */
 export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
   return readHardware(esxi, vm.ref).andThen((hardware) =>
     hardware.needsKeys
@@ -37,15 +40,16 @@ export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
 }
 
 /**
- * Freezes a VM, passes its archive to `use`, and cleans up after this run or a killed one. Fails like `findVm`,
- * `checkVm` and `Esxi.task`, or with the failure of `use`.
+ * Snapshots a VM and passes its tar archive to `use`. It also cleans up, including leftovers of killed runs. Fails like
+ * `findVm`, `checkVm` and `Esxi.task`, or with the failure of `use`.
  */
 export function capture<T>(context: Context, run: string, use: Use<T>): Async<Captured<T>> {
   const {esxi, settings} = context
   return safeTry(async function* () {
     const vm = yield* findVm(esxi, settings)
     const wasHealthy = settings.backupMode === 'quiesce' && vm.isRunning && (await findProblem(context)) === undefined
-    // Stop the backup if earlier backup snapshots cannot be removed, because every new one would lengthen the chain.
+    // Abort if snapshots from earlier backups cannot be removed. Otherwise each backup would add another snapshot to
+    // the VM.
     const captured = await removeOwnSnapshots(context, esxi, vm)
       .orElse((failed) => (isLicenseRestriction(failed) ? ok([]) : err(failed)))
       .andThen(() => freezeAndRead(context, vm, run, use))
@@ -71,13 +75,14 @@ function freezeAndRead<T>(context: Context, found: Vm, run: string, use: Use<T>)
     const datastores = yield* listDatastores(esxi)
     if (settings.backupMode === 'shutdown' && found.isRunning) {
       yield* new PendingStart(context).set()
-      // A shutdown cannot be cancelled, so Ctrl-C waits until the VM can be started again.
+      // A guest shutdown cannot be cancelled. After Ctrl-C, wait for it to finish, so that the VM can be started again.
       yield* inPhase('shutting down', () => shutDown(esxi.uninterrupted(), found))
     }
 
     const vm = yield* refresh(esxi, found)
     const {nvram, vmx} = yield* readConfiguration(esxi, vm, datastores)
-    // A VM that is off gets a snapshot too. Without one, it could not be started until the download has ended.
+    // Snapshot a powered-off VM too. Otherwise the download would lock its disks, and nobody could start it until the
+    // backup ends.
     const snapshot = yield* inPhase('taking a snapshot', () => takeSnapshot(context, vm, run)).orElse((failed) =>
       isLicenseRestriction(failed) && !vm.isRunning ? ok(undefined) : err(explainSnapshot(failed, vm, hardware)),
     )
@@ -101,8 +106,8 @@ function componentOf({leftOut, slot}: VirtualDisk, {uuid}: Vm): Component {
 }
 
 /**
- * Checks that a VM without a snapshot was not started during the download. Even if it is off again, its disks then have
- * new content IDs.
+ * Checks that a powered-off VM was not started while its disks were downloaded without a snapshot. Even a brief start
+ * is detected, because it changes the content IDs of the disks.
  */
 function checkStayedOff(
   esxi: Esxi,
@@ -157,8 +162,8 @@ async function findProblem({autopilot, service}: Context): Promise<string | unde
 }
 
 /**
- * Runs the health checks after quiescing, which has been known to leave guests frozen (vmware/open-vm-tools issues 27
- * and 103).
+ * Runs the service's health checks after a quiesced snapshot, because quiescing can leave a guest frozen
+ * (vmware/open-vm-tools issues 27 and 103).
  */
 async function checkThawed(context: Context): Promise<Failure | undefined> {
   const {signal, timing} = context.autopilot

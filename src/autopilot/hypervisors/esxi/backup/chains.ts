@@ -16,8 +16,9 @@ export interface HostLayer extends Layer {
 }
 
 /**
- * Follows a disk from its top descriptor to its base, across folders and datastores. Fails with `not-supported` for a disk that
- * is not a set of plain files, with `conflict` for a broken chain, and with `locked` if a file is in use.
+ * Lists the files of a disk's snapshot chain, from the newest delta to the base disk, across folders and datastores.
+ * Fails with `not-supported` for a disk that is not a set of plain files, with `conflict` for a broken chain, and with
+ * `locked` if a file is in use.
  */
 export function readChain(
   esxi: Esxi,

@@ -17,8 +17,8 @@ const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
 const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
 
 /**
- * Returns the owner ID for snapshot names, which identifies one service of one installation. An owner runs only one
- * backup at a time.
+ * Returns the ID that is put in snapshot names to show which service and which homelab installation made them. Only one
+ * backup runs at a time for each ID.
  */
 function ownerOf({autopilot, service}: Context): string {
   const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
@@ -54,8 +54,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Also remove the snapshots of finished runs with another owner ID. The ID changes when a service is renamed, or the
-  // autopilot moves to a new container.
+  // Also remove snapshots that finished runs made under a different owner ID. The ID in the snapshot name changes when
+  // a service is renamed or the autopilot moves to a new container.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []

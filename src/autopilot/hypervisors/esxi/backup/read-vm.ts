@@ -39,7 +39,10 @@ export function readConfiguration(esxi: Esxi, vm: Vm, datastores: readonly Datas
   })
 }
 
-/** Reads the chains of the disks that belong in a backup. Fails with `conflict` if the `.vmx` file has other disks. */
+/**
+ * Reads the snapshot chain of each disk to back up. Fails with `conflict` if the `.vmx` file and the ESXi API list
+ * different disks.
+ */
 export function readDisks(
   esxi: Esxi,
   vmx: Vmx,

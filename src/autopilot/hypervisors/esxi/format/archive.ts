@@ -11,8 +11,8 @@ import {descriptorName, formatDescriptor, parseDescriptor, withOwnNames, type De
 import {SLOT, Vmx} from './vmx.js'
 import {decodeWindows, encodeFile, encodeWindows, type NextEntry, type Pieces} from './windows.js'
 
-// The archive holds the manifest, the `.vmx` file, the NVRAM, all descriptors, and then all data files. Every name follows from
-// the slots in the manifest, so no name from a backup ever becomes a path.
+// The tar archive of an ESXi VM holds the manifest, the `.vmx` file, the NVRAM, all disk descriptors, and then all data
+// files. File names are derived from disk slots such as `scsi0:1`, so a crafted backup cannot choose a path.
 
 const MANIFEST = 'homelab-esxi.json'
 export const VMX_FILE = 'vm.vmx'
@@ -33,7 +33,7 @@ const manifestSchema = z.object({
     z.object({
       slot: z.string().check(z.regex(SLOT)),
       datastore: z.string(),
-      /** The sizes of the data files, from the base to the top. */
+      /** The sizes of a disk's data files, from the base disk to the newest snapshot. */
       layerBytes: z.array(z.int().check(z.minimum(0))).check(z.minLength(1), z.maxLength(MAX_LAYERS)),
     }),
   ),
@@ -51,11 +51,11 @@ export interface Layer {
 export interface SavedDisk<L extends Layer = Layer> {
   readonly slot: string
   readonly datastore: string
-  /** The layers of the disk, from the base to the top. */
+  /** The base disk, followed by its snapshot deltas from oldest to newest. */
   readonly layers: readonly L[]
 }
 
-/** Everything in a backup except for the contents of the disks. */
+/** The metadata and small files of an ESXi backup: everything except the disk contents. */
 export interface SavedVm<L extends Layer = Layer> extends Pick<Manifest, 'consistency' | 'datastore' | 'hadTools'> {
   readonly vmx: Vmx
   readonly nvram: Buffer | undefined
@@ -90,12 +90,15 @@ export async function* writeArchive<L extends Layer>(saved: SavedVm<L>, read: (l
   yield ARCHIVE_END
 }
 
-/** Returns the data of a layer. All layers must be read completely, in their order. Iterating throws `ThrownFailure`. */
+/**
+ * Returns the data of one disk layer (the base disk or a snapshot delta). Layers must be read completely and in order.
+ * Iterating throws `ThrownFailure`.
+ */
 export type ReadLayer = (layer: Layer) => Pieces
 
 /**
- * Reads a backup to its end. The result of `use` counts only if this succeeds, because a destination may detect damage in the
- * last byte. Fails with `check-failed` if the archive is malformed.
+ * Reads an ESXi backup and passes it to `use`. It always reads to the end before it reports success, because a
+ * destination may detect damage only after the last byte. Fails with `check-failed` if the archive is malformed.
  */
 export function readArchive<T>({stream}: Payload, use: (saved: SavedVm, read: ReadLayer) => Async<T>): Async<T> {
   const consume = async (chunks: Chunks): Promise<Result<T, Failure>> => {
@@ -131,8 +134,8 @@ export function readArchive<T>({stream}: Payload, use: (saved: SavedVm, read: Re
     })
     const {consumed = fail('check-failed', 'the backup is empty')} = state
     if (delivered.isOk()) return consumed
-    // Report the read failure first. An unreadable replica also makes the consumer fail, but only the read failure
-    // explains why.
+    // Report the read failure first. If the stored backup is unreadable, the consumer fails too, but only the read
+    // failure explains why.
     const isCause = isReplicaAtFault(delivered.error) || delivered.error.kind === 'interrupted'
     return isCause || state.consumed?.isErr() !== true ? err(delivered.error) : consumed
   }

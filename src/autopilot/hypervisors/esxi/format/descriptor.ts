@@ -7,7 +7,10 @@ const LAYER_TYPES = {
   SESPARSE: {createType: 'seSparse', suffix: 'sesparse'},
 } as const
 
-/** The entries of the disk database that describe the disk itself. Others name files, filters or storage objects. */
+/**
+ * The `ddb.*` keys of a VMDK descriptor that are safe to keep, because they describe only the disk. Other keys name
+ * files, filters or storage objects.
+ */
 const DISK_DATABASE =
   /^ddb\.(?:adapterType|geometry\.\w+|grain|(?:logical|physical)SectorSize|longContentID|thinProvisioned|tools\w+|uuid|virtualHWVersion)$/
 const SECTOR_BYTES = 512
@@ -61,7 +64,8 @@ export function descriptorName(slot: string, layer: number): string {
 }
 
 /**
- * Returns a copy of a disk descriptor that refers only to files in its own folder, with names derived from the slot.
+ * Returns a copy of a disk descriptor that refers only to files in its own folder. Their names are derived from the
+ * disk's slot, such as `scsi0:1`.
  */
 export function withOwnNames(descriptor: Descriptor, slot: string, layer: number): Descriptor {
   return {

@@ -2,8 +2,9 @@ import {toBytes} from '../../../programs/tar-format.js'
 import {NVRAM_FILE} from './archive.js'
 import {SLOT, type Vmx} from './vmx.js'
 
-// A `.vmx` file can attach any file or device of the host, and the one in a backup may have been tampered with. A restored VM
-// therefore keeps only settings that cannot lead out of its own folder. Host devices come from the VM that it replaces.
+// A `.vmx` file can attach any file or device of the host, and the one in a backup may have been tampered with. A
+// restored VM therefore keeps only settings that refer to nothing outside its own folder. Host devices are copied from
+// the VM being replaced, never from the backup.
 
 /** Matches the `.vmx` keys that attach devices and services of the host. */
 const HOST_DEVICE =
@@ -22,7 +23,7 @@ const deviceOf = (key: string): string => key.split('.')[0]!
 
 export interface RestoredVmx {
   readonly vmx: Vmx
-  /** The devices and settings in the backup that the VM does not get: `serial0`, `scsi0:2`. */
+  /** The devices and settings that were removed from the restored VM, for example `serial0` or `scsi0:2`. */
   readonly dropped: readonly string[]
 }
 
@@ -35,7 +36,10 @@ export interface Identity {
   readonly network: 'disconnected' | 'none' | 'original'
 }
 
-/** Returns a copy of a `.vmx` file that names these disks and the NVRAM of a backup. @param disks file names by slot */
+/**
+ * Returns a copy of a `.vmx` file that points to the given disk files and to the backup's NVRAM file.
+ * @param disks file names by slot
+ */
 export function withFiles(source: Vmx, disks: ReadonlyMap<string, string>): Vmx {
   const vmx = source.filter(() => true)
   for (const [slot, file] of disks) {
@@ -51,7 +55,8 @@ export function withFiles(source: Vmx, disks: ReadonlyMap<string, string>): Vmx 
 export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, identity: Identity): RestoredVmx {
   const isUnsafe = (key: string, value: string): boolean =>
     HOST_DEVICE.test(key) || (PATH.test(value) && !FREE_TEXT.test(key))
-  // A slot is recognized by its colon, because ESXi might accept other spellings of the numbers.
+  // Treat any key with a controller prefix and a colon as a disk slot (`scsi0:1`). Matching only digits could miss
+  // other spellings that ESXi accepts.
   const isSlot = (key: string): boolean => /^(?:ide|nvme|sata|scsi)[^.]*:/.test(key)
   const safe = saved.filter((key, value) => {
     if (DERIVED.test(key) || isUnsafe(key, value)) return false
@@ -75,9 +80,9 @@ export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, iden
 }
 
 /**
- * Gives a restored VM the host devices, drives and excluded disks of the VM that it replaces.
- * @param leftOut the slots of that VM's disks that backups do not contain
- * @param absolute converts a file name in `present`
+ * Copies the host devices, drives and excluded disks from the VM being replaced to the restored VM.
+ * @param leftOut the slots of the replaced VM's disks that are excluded from backups
+ * @param absolute turns a file name in the replaced VM's `.vmx` file into an absolute path
  */
 export function withHostDevices(
   {dropped, vmx: restored}: RestoredVmx,

@@ -2,7 +2,10 @@
 export class Vmx {
   readonly #entries = new Map<string, readonly [key: string, value: string]>()
 
-  /** Reads a file byte by byte, because it may have any encoding. Lines that are not settings are dropped. */
+  /**
+   * Parses a `.vmx` file. It is decoded as Latin-1, which preserves the bytes of any encoding. Lines that are not
+   * settings are dropped.
+   */
   static parse(bytes: Buffer): Vmx {
     const vmx = new Vmx()
     for (const line of bytes.toString('latin1').split(/[\n\r]/)) {

@@ -13,7 +13,7 @@ const ZEROS = Buffer.alloc(PIECE_BYTES)
 /** The data of a file between its holes, in ascending order. */
 export type Pieces = AsyncIterable<{readonly offset: number; readonly bytes: Uint8Array}>
 
-/** Returns the next entry of an archive. Throws if it has another name or is larger. */
+/** Returns the next entry of a tar archive. Throws if it is not called `name`, or is larger than `maxBytes`. */
 export type NextEntry = (name: string, maxBytes: number) => Promise<{readonly entry: TarEntry; readonly take: Take}>
 
 /**
@@ -36,7 +36,7 @@ export function encodeFile(name: string, bytes: Buffer): Buffer {
   return Buffer.concat([encodeHeader(fileEntry(name, bytes.length)), bytes, padding(bytes.length)])
 }
 
-/** Yields the tar entries of a large file. Concatenated in the order of their names, they give the file. */
+/** Splits a large file into several tar entries. Concatenating them in name order gives the original file. */
 export async function* encodeWindows(name: string, sizeBytes: number, chunks: Chunks): Chunks {
   const buffer = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, sizeBytes))
   const source = chunks[Symbol.asyncIterator]()
@@ -67,10 +67,11 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
     else extents.push([offset, length])
   }
 
-  // GNU tar takes the size of a file that ends with a hole from an empty last extent.
+  // If a sparse file ends with a hole, add an empty last extent. GNU tar needs it to get the file size right.
   yield encodeHeader({...fileEntry(name, window.length), extents: [...extents, [window.length, 0]]})
   for (const [start, length] of extents) {
-    // Yield copies of the buffer, because the consumer may still hold them when it is reused for the next window.
+    // Yield copies, because the buffer is reused for the next piece of the file while the consumer may still be
+    // reading.
     for (let offset = start; offset < start + length; offset += PIECE_BYTES)
       yield Buffer.from(window.subarray(offset, Math.min(offset + PIECE_BYTES, start + length)))
   }

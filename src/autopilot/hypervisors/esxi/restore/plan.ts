@@ -20,7 +20,11 @@ export interface Goal {
   readonly original?: Vm
 }
 
-/** Decides which VM a restore creates. Fails with `already-exists` if its name is taken, and with `refused` for a doubtful backup. */
+/**
+ * Decides the name of the restored VM, and whether it is a clone or replaces the original. Fails with `already-exists`
+ * if the name is taken. Fails with `refused` if the backup is unsigned or was made elsewhere, unless it is cloned or
+ * was chosen with `--backup`.
+ */
 export function goalOf(
   {esxi, settings}: Context,
   request: RestoreRequest,
@@ -41,7 +45,7 @@ export function goalOf(
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
-    // Reserve the service's VM name. A clone with that name would be taken for the service's VM, although it has new
+    // A clone must not use the name of the service's own VM. It would be mistaken for that VM, although it has new MAC
     // addresses and no network.
     const isReserved = isClone && name === settings.vm && settings.uuid === undefined
     if (isReserved || inventory.vms.some((vm) => vm.name === name))
@@ -72,7 +76,7 @@ export function planRestore(context: Context, request: RestoreRequest): Async<Re
 
     const inventory = yield* listVms(esxi)
     const goal = goalOf(context, request, inventory)
-    // The interrupted attempt may have registered the VM already.
+    // An interrupted restore may already have registered the VM.
     if (isResumed && goal.isErr() && goal.error.kind === 'already-exists')
       return ok({preview, text: `would complete the restore of ${id}`, warnings: []})
     const {isClone, name, original} = yield* goal

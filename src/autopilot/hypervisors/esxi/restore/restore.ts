@@ -154,8 +154,8 @@ function asComplete(failed: Failure): RestoreFailure {
 }
 
 /**
- * Extends a failure for the case that an earlier attempt unregistered the original VM. This attempt does not know its
- * path, and cannot register it again.
+ * Adds a note to a restore failure that an earlier attempt unregistered the original VM. The user has to register it
+ * again, because the path of its `.vmx` file is no longer known.
  */
 function withoutOriginal(failed: Failure): RestoreFailure {
   const message = `${failed.message}. The original is no longer registered, but its files are unchanged`

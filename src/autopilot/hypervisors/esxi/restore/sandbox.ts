@@ -17,10 +17,10 @@ const FOLDER = /^homelab-test-(\d{8}-\d{6}-[\da-z]{4})-[\w.-]+$/
 const MAX_NAME_LENGTH = 80
 const NO_PROGRAMS = 'the autopilot runs no programs in ESXi VMs'
 const BOOT_MS = 600_000
-/** How long to wait for VMware Tools if they were not running in the original. */
+/** How long a restore test waits for VMware Tools if they were not running when the VM was backed up. */
 const RUN_MS = 180_000
 
-/** Returns the run of the restore test that has created a folder; undefined for other folders. */
+/** Extracts the run ID from the name of a restore test's folder. Returns undefined for other folders. */
 export function testRunOf(folder: string): string | undefined {
   return FOLDER.exec(folder)?.[1]
 }
@@ -124,7 +124,7 @@ function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): Async<string> {
   return esxi.waitFor(expectsTools ? BOOT_MS : RUN_MS, late, poll).orElse((failed) => {
     if (failed.kind !== 'timeout') return err(failed)
     if (expectsTools) return err(failure('check-failed', late))
-    // Staying powered on proves nothing, because a VM without an operating system does that too.
+    // A test VM that merely stays powered on has not passed, because a VM without an operating system stays on too.
     const message = `the VM was restored and ran for ${RUN_MS / 60_000} minutes, but showed no sign that it has booted`
     return err(notTestable(failure('check-failed', message, {hint: 'Install VMware Tools in the VM'})))
   })

@@ -24,7 +24,7 @@ export interface Swap {
 export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string): Async<Vm> {
   const {original} = swap
   const swapped = safeTry(async function* () {
-    // Ignore Ctrl-C from here on: between unregistering and registering, the host has neither VM.
+    // Ignore Ctrl-C from here on. Stopping halfway would leave neither the original nor the restored VM registered.
     const steady = esxi.uninterrupted()
     if (original !== undefined) {
       yield* stop(esxi, original)
@@ -47,7 +47,9 @@ function stop(esxi: Esxi, vm: Vm): Async<unknown> {
   )
 }
 
-/** Puts the original back as it was, deletes the upload, and fails with `cause`. */
+/**
+ * Rolls back a failed VM replacement: registers the original again, deletes the uploaded files, and fails with `cause`.
+ */
 export function abandon(esxi: Esxi, swap: Swap, cause: Failure): Async<never> {
   const {folder, onDiscard, original, wasRunning} = swap
   const undo = async (): Promise<Result<never, RestoreFailure>> => {

@@ -26,7 +26,7 @@ import {descriptorName, formatDescriptor} from '../format/descriptor.js'
 import type {RestoredVmx} from '../format/restored-vmx.js'
 import {withZeros} from '../format/windows.js'
 
-/** The subfolder that holds the uploaded disk chains until they have been converted to thin disks. */
+/** The subfolder for uploaded disk files, where they stay until they are converted to thin disks. */
 const CHAINS = 'upload'
 
 export interface UploadRequest {
@@ -79,7 +79,10 @@ export function uploadVm(context: Context, order: UploadRequest): Async<Uploaded
   )
 }
 
-/** Marks a failed upload as resumable after an outage, because only the next attempt knows which folder to delete. */
+/**
+ * Adds a note to an upload failure that the incomplete folder may still be on the host. After an outage, the restore
+ * stays resumable, so that running it again deletes the folder.
+ */
 function withLeftover(failed: Failure, folder: string): Failure {
   if (!isOutcomeUnknown(failed))
     return {...failed, message: `${failed.message}. The folder ${folder} may still be on the host`}
@@ -97,8 +100,8 @@ export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
 }
 
 /**
- * Uploads the disk chains. ESXi's `/folder` endpoint cannot resume an upload, so after a broken one the backup is read
- * again, and finished files are skipped.
+ * Uploads a VM's disk files. ESXi cannot resume an upload, so after a broken connection the backup is read again from
+ * the start, and files that are already complete are skipped.
  */
 function uploadChains(
   context: Context,
@@ -147,7 +150,8 @@ function uploadChains(
     })
 
   return retried(esxi, () => {
-    // Start this progress meter before the destination's, so that the progress shows the bytes sent to the host.
+    // Start the upload's progress meter before the destination starts its own, so that the display shows the bytes sent
+    // to the ESXi host.
     const meter = startMeter()
     const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
     return withCleanup(read, async () => meter.end())
@@ -171,8 +175,8 @@ function retried<T>({session, signal}: Esxi, attempt: () => Async<T>): Async<T> 
 }
 
 /**
- * Chooses the datastores for a restored VM. The names in the backup only select among the host's datastores. If one is
- * gone, the one with the most free space is used.
+ * Chooses the datastores for a restored VM. Each file goes to the datastore named in the backup. If the host has no
+ * such datastore, the one with the most free space is used.
  */
 function chooseDatastores(
   {esxi, settings}: Context,
@@ -201,8 +205,9 @@ function foldersOf({disks}: SavedVm, {folderFor, home}: Placement): DatastorePat
 }
 
 /**
- * Fails with `no-capacity` before a datastore fills up, which would pause every VM with a thin disk on it.
- * @param storedBytes the size of the backup, which is an upper limit for that of the thin disks
+ * Fails with `no-capacity` if the restore could fill a datastore. A full datastore pauses every VM that has a thin disk
+ * on it.
+ * @param storedBytes the size of the backup. The restored thin disks are at most this large.
  */
 function checkSpace(
   saved: SavedVm,

@@ -103,7 +103,7 @@ describe('the first hour', () => {
       ['get alerts', DOWN],
       ['Your email address', address],
       ['Mail server', `127.0.0.1:${port}`],
-      ['User at the mail server'],
+      ['User name for the mail server'],
       ['packages in your containers', DOWN + DOWN],
       ['second destination'],
       ['Password of'],

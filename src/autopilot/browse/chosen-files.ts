@@ -75,7 +75,7 @@ function moveOut(temporary: string, chosen: string, target: string): void {
   // A forged backup could replace a parent folder with a symbolic link. The rename below could then move any file on
   // this machine.
   if (fs.realpathSync(parent) !== parent) throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}`)
-  if (exists(target)) throw new Error('the target was created during the restore')
+  if (exists(target)) throw new Error('another program created this path during the restore')
 
   // Only root can move an entry out of a read-only directory, or move a read-only directory.
   const stats = fs.lstatSync(restored)

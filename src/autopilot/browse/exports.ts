@@ -61,7 +61,7 @@ export function readTexts(autopilot: Autopilot, service: ServiceSettings, backup
     for await (const chunk of chunks) {
       bytes += chunk.length
       isTooLarge = bytes > MAX_BYTES
-      if (isTooLarge) throw new Error('the export is too large')
+      if (isTooLarge) throw new Error('the export of the cluster is too large')
       yield chunk
     }
   }

@@ -62,7 +62,7 @@ export function findPath(
 
       const base =
         isExact || service.paths.length === 0 ? '' : `A relative path starts in ${service.paths.join(' or ')}. `
-      return fail('not-found', `${shortBackupId(backup.id)} has no ${wanted}`, {
+      return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
         hint: `${base}For a deleted file, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
       })
     }

@@ -81,7 +81,7 @@ export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
 export function adviceFor(finding: Finding): string[] {
   const {holds = [], id, kind, nextStep} = finding
   if (!canAcknowledge(finding)) return [nextStep]
-  const held = holds.length === 0 ? '' : 'The last backup before this change is held. '
+  const held = holds.length === 0 ? '' : 'The last backup before this change is held (kept from deletion). '
   const when = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   return [nextStep, `${held}${when}: homelab autopilot ack ${id}`]
 }

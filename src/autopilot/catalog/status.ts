@@ -261,7 +261,7 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
     stale: `${place} has only an old copy`,
-    unknown: `its copies in ${place} are unknown`,
+    unknown: `the state and age of its copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}

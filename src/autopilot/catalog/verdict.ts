@@ -66,7 +66,7 @@ export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
     condition: 'unread',
-    reason: `${receipt.id} has not been read yet`,
+    reason: `${receipt.id} has not been verified yet`,
     needsRead: true,
     readAt: 0,
   }

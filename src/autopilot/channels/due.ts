@@ -121,7 +121,7 @@ export function dueMessage(
     if (!isUnreported && (sent === undefined || knownPhase === 'ends')) return undefined
     return topic === 'health'
       ? compose('ends', [newest.text], `From ${timeText(from)} to ${timeText(changed.at)}.`)
-      : compose('ends', [newest.text], `The problem since ${timeText(from)} was: ${texts[0]?.split('\n')[0]}`)
+      : compose('ends', [newest.text], `The problem began at ${timeText(from)}: ${texts[0]?.split('\n')[0]}`)
   }
 
   if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable')

@@ -24,7 +24,7 @@ export const ping: CheckKind = {
         kind === 'not-supported'
           ? CANNOT_CHECK + message
           : NOT_PERMITTED.test(message)
-            ? `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping with: setcap cap_net_raw+ep /usr/bin/ping`
+            ? `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
             : `${host} does not answer`,
     )
   },

@@ -29,7 +29,7 @@ export const push: CheckKind = {
   async find({intervalMs, service}: PushCheck, {lastReport}) {
     const {agoMs, isGood} = lastReport(service)
     if (!isGood) return 'a script reported a failure to the push URL'
-    return agoMs > intervalMs ? `no report to the push URL for ${formatDuration(agoMs / 1000)}` : undefined
+    return agoMs > intervalMs ? `no script has reported to the push URL for ${formatDuration(agoMs / 1000)}` : undefined
   },
 }
 

@@ -17,13 +17,13 @@ const FAULTS: ReadonlyMap<string, string> = new Map([
   ['DISK_INVALID', 'is invalid until it has been rebuilt'],
   ['DISK_NP_DSBL', 'is missing and disabled'],
   ['DISK_NP_MISSING', 'is missing'],
-  ['DISK_WRONG', 'was replaced by a wrong disk'],
+  ['DISK_WRONG', 'was replaced by an unexpected disk'],
 ])
 
 export const unraid: CheckKind = {
   type: 'unraid',
   description:
-    'The health check passes while the array of an Unraid server is started. Each disk and the parity check send their own alerts, without failing the check.',
+    'The health check passes while the array of an Unraid server is started. Problems with a disk or with parity raise separate alerts, and do not fail the health check.',
   settings,
   read: ({host}: CheckWith<typeof settings>, service) => service.hostOf(host),
   usesPrograms: true,

@@ -38,7 +38,7 @@ const MUTES = [
   ['off', 'unmute now'],
 ] as const
 const RELEASE_WARNING =
-  'The retention policy may delete a released backup after the next backup. Restore anything that you still need first.'
+  'After you acknowledge the finding, the retention policy may delete the backup that was kept for it. First restore anything that you still need.'
 
 /**
  * Returns the actions that the dashboard offers for a service. Each action is previewed with the same text as the
@@ -154,7 +154,7 @@ function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly st
         return fail('not-found', `${service.name} has no open finding "${wanted}" that can be acknowledged`)
       const {holds = [], id, message} = finding
       const options = findings.map((option) => [option.id, `${option.id} (${option.severity})`] as const)
-      const released = `\nwould release ${counted(holds.length, 'held backup')}`
+      const released = `\nwould release ${counted(holds.length, 'held backup')}, which the retention policy may then delete`
       return ok({
         text: `would acknowledge ${id}: ${message}${holds.length === 0 ? '' : released}`,
         warnings: holds.length === 0 ? [] : [RELEASE_WARNING],

@@ -94,7 +94,7 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
       await command.warning(`${finding.message} (finding ${finding.id})`)
     command.note(`newest backup: ${datedId(newest)}`)
     command.note(`held backup:   ${datedId(backup)}`)
-    const question = `Restore the held backup ${backup.id} instead of the newest one?`
+    const question = `Restore the held backup ${backup.id}, from before the data changed, instead of the newest one?`
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
     // With `--from`, select the older backup by its time instead of its ID, because a copy at another destination has a
     // different ID.
@@ -219,6 +219,8 @@ export function checkRestoreFlags({autopilot, command, flags, service}: RestoreC
     command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
   const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
   if (!isPossible)
-    command.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
+    command.fail('usage', `--to and --path are for files, but ${service.name} is a VM or container`, {
+      hint: 'Use --as NAME',
+    })
   if (flags.path !== undefined && inPlace) command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
 }

@@ -236,7 +236,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       file: this.file,
       timeZone: localZone(),
       signal: this.signal,
-      onUnapproved: (file) => this.note(`ignoring ${file}; to approve it: homelab config trust ${file}`),
+      onUnapproved: (file) =>
+        this.note(`ignoring ${file}, which is not approved yet; to approve it: homelab config trust ${file}`),
       ...more,
     }).andThrough(({approved, file}) => {
       if (!this.needsCurrentFile || approved?.isCurrent !== false) return ok()
@@ -386,7 +387,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     // approved it. The user must name it with `--file`.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
-        failure('refused', `run ${run} was started with ${file}, not with ${settings.file}`, {
+        failure('refused', `run ${run} was started with the config file ${file}, not with ${settings.file}`, {
           hint: `To resume the run: homelab autopilot resume ${run} --file ${shellWord(file)}`,
         }),
       )

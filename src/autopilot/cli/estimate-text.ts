@@ -26,7 +26,7 @@ const columns: readonly Column<Row>[] = [
 /** Explains how the amount of data that changes between two backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
   backups: 'measured in earlier backups',
-  times: 'derived from the modification times of files, which is rough',
+  times: 'roughly estimated from the modification times of files',
   assumed: `assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
 

@@ -108,7 +108,9 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
   const cause = address.startsWith('/')
     ? 'root on this machine can delete everything in a folder'
     : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested'
-  return [`${name} cannot be proven immutable, so status will report a problem: ${cause}. Use prune: false instead`]
+  return [
+    `${name} cannot be proven immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,
+  ]
 }
 
 /**
@@ -137,7 +139,7 @@ export async function reportUnprotected(
   for (const lost of new Set(unprotected.map((entry) => entry.lost))) {
     const names = unprotected.flatMap((entry) => (entry.lost === lost ? entry.service : []))
     await command.warning(
-      `${names.join(', ')}: all backups would be lost together with ${lost}; add another destination: homelab autopilot add copy`,
+      `${names.join(', ')}: all backups would be lost together with ${lost}; to add another destination: homelab autopilot add copy`,
     )
   }
 }

@@ -84,7 +84,7 @@ export async function startUnit(
   for (const line of next.filter((command) => command !== LINGER)) {
     const done = await programs.run({command: 'sh', args: ['-c', line]})
     if (done.isErr()) {
-      const hint = `The unit is written, but the service is not running. To start it: ${next.join('; ')}`
+      const hint = `The systemd unit is installed, but the service is not running. To start it: ${next.join('; ')}`
       return err({...done.error, hint})
     }
   }
@@ -95,7 +95,7 @@ export async function startUnit(
   // although lingering was already on.
   const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
   if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
-  const reason = enabled.isErr() ? enabled.error.message : 'loginctl does not report it as on'
+  const reason = enabled.isErr() ? enabled.error.message : 'loginctl reports that lingering is off'
   const fix = `sudo loginctl enable-linger ${shellWord(env['USER'] ?? String(uid))}`
   return ok(
     `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${reason}). To fix that: ${fix}`,
@@ -109,6 +109,6 @@ export async function startUnit(
  */
 export function daemonText(processId: number | undefined, fileWords: string): string {
   return processId === undefined
-    ? `no daemon is running on this machine, so it runs no scheduled backups or checks; to start one: homelab autopilot install --start${fileWords}`
+    ? `no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: homelab autopilot install --start${fileWords}`
     : `the daemon is running (process ${processId})`
 }

@@ -49,7 +49,7 @@ export async function nodeUpgradeService(
 
 export function upgradePlanText({byHa, moves, node, shutdowns, tasks, updates}: NodeUpgradePlan): string {
   return [
-    `${node}: ${updates.length === 0 ? 'no updates known' : updatesText(updates)}`,
+    `${node}: ${updates.length === 0 ? 'no known updates' : updatesText(updates)}`,
     ...(tasks.length === 0 ? [] : [`Waits for these tasks: ${tasks.join(', ')}`]),
     ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
     ...section('Guests to migrate off the node and back:', moves, moveText),

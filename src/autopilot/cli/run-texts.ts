@@ -60,7 +60,7 @@ export const UPDATES: RunTexts<UpdateResult> = {
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
   done: ({restored, service, time, wayBack}) =>
-    `${service}: rolled back to its ${hasOnlyImages(service, wayBack) ? 'images' : 'state'} of ${asTime(time)}${restored ? `\n${restored.summary}` : ''}`,
+    `${service}: rolled back to its ${hasOnlyImages(service, wayBack) ? 'images' : 'state'} from ${asTime(time)}${restored ? `\n${restored.summary}` : ''}`,
   nothing: 'nothing to roll back',
 }
 
@@ -93,7 +93,8 @@ export const UPGRADES: RunTexts<UpgradedNode> = {
 
 /** Describes a planned backup for `backup run --dry-run`. */
 export function backupPreviewText({delete: expired, destination, service}: BackupPreview): string {
-  const pruned = expired.length === 0 ? '' : `, and delete ${expired.map((id) => shortBackupId(id)).join(', ')}`
+  const pruned =
+    expired.length === 0 ? '' : `, and delete the expired backups ${expired.map((id) => shortBackupId(id)).join(', ')}`
   return `would back up ${service} to ${destination}${pruned}`
 }
 
@@ -109,7 +110,9 @@ export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, u
   if (backupTo === false)
     lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')
   else if (backupTo !== undefined)
-    lines.push(`would back up the service to ${backupTo} first, and restore that backup if the old images fail too`)
+    lines.push(
+      `would back up the service to ${backupTo} first, and restore that backup if rolling back to the old images is not enough`,
+    )
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
   const ready = updates.filter((update) => isInstallable(update))
   if (ready.length > 0) lines.push(`the last check found ${updatesText(ready)}`)
@@ -129,12 +132,12 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
     .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
 }
 
-/** Describes a rollback for use after a verb such as "roll back". An example is `dns to its state of …`. */
+/** Describes a rollback for use after a verb such as "roll back". An example is `dns to its state from …`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)
-    ? `${service} to its images of ${date}, and keep its data`
-    : `${service} to its state of ${date}`
+    ? `${service} to its images from ${date}, and keep its data`
+    : `${service} to its state from ${date}`
 }
 
 /** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */

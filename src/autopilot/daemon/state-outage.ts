@@ -42,7 +42,7 @@ export class StateOutage {
 
     if (this.#unreported === undefined) return
     const impact = state.isTemporary
-      ? 'Backups and checks continue, but updates wait and old backups are kept'
+      ? 'Backups and checks continue, but updates are postponed and old backups are not deleted'
       : 'The state database works again'
     const text = `${this.#unreported}. ${impact}. Check the free space and permissions of the state folder`
     const isSent = await this.autopilot.part(Outbox).sendUnrecorded(stateAlert(text))

@@ -30,7 +30,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
       const hasCopy = (status: ServiceStatus) => copyOf(status)?.state === 'ok' && isThisWeek(copyOf(status)?.time)
       return tally(`Copied to ${name}`, copied, hasCopy)
     }),
-    ...(settings.copies.length === 0 ? ['Copied: nothing, because no copy destination is configured.'] : []),
+    ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
     restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
     ...(problems.length > 0 ? ['Open problems:'] : []),
     ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
@@ -67,7 +67,7 @@ function tally(label: string, services: readonly ServiceStatus[], isDone: (statu
 
 function restoreTests(tested: readonly ServiceStatus[]): string {
   const results = tested.map(({name, restoreTest, restoreTestPartial}) => {
-    if (restoreTest === 'ok') return restoreTestPartial ? `${name} passed in part` : `${name} passed`
+    if (restoreTest === 'ok') return restoreTestPartial ? `${name} partly passed` : `${name} passed`
     return restoreTest === 'failed' ? `${name} failed` : `${name} could not be tested`
   })
   return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`

@@ -85,7 +85,7 @@ ${resume} >/dev/null`
     if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
     if (failed !== undefined) onNotResumed(failed)
     if (result.isErr() || output.text().includes('held')) return result
-    return err(failure('task-failed', `the ${consistency} of the database ended before its files were copied`))
+    return err(failure('task-failed', `the database was running again before its files were copied`))
   }
 
   return new ResultAsync(run())

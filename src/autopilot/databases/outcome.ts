@@ -36,9 +36,9 @@ export interface Outcome {
 /** Returns advice for the user when a running database could not be backed up consistently. */
 export function remedyFor(service: ServiceSettings, writers: readonly Writer[], obstacle: Failure | undefined): string {
   if (obstacle?.hint !== undefined) return obstacle.hint
-  if (needsConsistency(service, writers)) return `Set consistency: pause for ${service.name} in the config file`
-  if (obstacle !== undefined) return 'Fix the cause, or add the database to exclude'
-  return 'Stop the database server in the pre hook and start it in the post hook, or add the database to exclude'
+  if (needsConsistency(service, writers)) return `Set "consistency: pause" for ${service.name} in the config file`
+  if (obstacle !== undefined) return 'Fix the cause, or add the database to the exclude setting'
+  return 'Stop the database server in the pre hook and start it in the post hook, or add the database to the exclude setting'
 }
 
 /**

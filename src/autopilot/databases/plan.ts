@@ -53,7 +53,7 @@ function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings
       method: 'files',
       problem:
         obstacle === undefined
-          ? 'the database has no consistent dump'
+          ? 'no consistent dump of the database could be made'
           : `the database cannot be dumped: ${obstacle.message}`,
       remedy: remedyFor(service, writers, obstacle),
       ...(path !== undefined && needsConsistency(service, writers) && {needsConsistency: true}),

@@ -76,7 +76,7 @@ export function prepareDatabases(
       }
 
       if (dump.container === undefined && /^0+:/.test(dump.user ?? ''))
-        return fail('refused', `${titleOf(dump)} would be loaded as root`, {
+        return fail('refused', `${titleOf(dump)} would be loaded as root, which is unsafe`, {
           hint: 'Restore with --to DIR, and load the dump by hand',
         })
       // Remove any temporary database server left by a killed restore, because it would keep writing to the data

@@ -74,7 +74,8 @@ export function openMarkedFolder(
  */
 export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
   return safeTry(async function* () {
-    if (autopilot.installation.folderUse === 'read') return fail('refused', `cannot adopt ${root} in a read-only run`)
+    if (autopilot.installation.folderUse === 'read')
+      return fail('refused', `cannot set up ${root} as a backup folder in a read-only run`)
     yield* await autopilot.part(FolderProbes).probe(root)
     yield* attempt(root, 'write to', () => removeInvalidMarker(root))
     const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))

@@ -63,7 +63,7 @@ function fileText(
   const neededBytes = choice === 'chunks' ? chunks : archives
   const condition = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
   if (disk !== undefined && neededBytes > disk.bytes)
-    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
+    return `Keep fewer backups of files or use a larger disk: ${condition}the backups need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
   const spaceNote = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
   return choice === 'chunks'
     ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${spaceNote}.`

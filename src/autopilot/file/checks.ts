@@ -143,12 +143,20 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
 
   if (update['strategy'] === 'compose' && kind !== compose) {
     const remedy = 'use type: docker with the folder of the Compose project'
-    findings.push({path: [...at, 'update', 'strategy'], message: 'compose needs a Compose project', remedy})
+    findings.push({
+      path: [...at, 'update', 'strategy'],
+      message: 'the strategy compose needs a Compose project',
+      remedy,
+    })
   }
 
   if (update['strategy'] === 'unraid' && (kind !== compose || !('container' in service))) {
     const remedy = 'use type: docker with container: NAME, or strategy: compose for a Compose project'
-    findings.push({path: [...at, 'update', 'strategy'], message: 'unraid needs a Docker container', remedy})
+    findings.push({
+      path: [...at, 'update', 'strategy'],
+      message: 'the strategy unraid needs a Docker container',
+      remedy,
+    })
   }
 
   if (kind === compose && 'container' in service) findings.push(...checkContainer(service, at))
@@ -179,7 +187,7 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
     findings.push({
       path: [...at, 'engine'],
       message: `${engine} databases cannot be dumped`,
-      remedy: 'add consistency: pause to the service',
+      remedy: 'add "consistency: pause" to the service',
     })
   return findings
 }
@@ -277,7 +285,7 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
       return [
         {
           path: [...at, second],
-          message: `is a second source for ${name}`,
+          message: `is a second source for the secret ${name}`,
           remedy: 'keep only one source for the secret',
         },
       ]

@@ -42,7 +42,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
     '# To change this file: homelab autopilot add --help, or homelab autopilot edit',
-    '# To use an example, such as #except, remove its #.',
+    '# To enable an example line, such as #except, remove the leading #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',
     '  schedule: "03:30"',
@@ -129,7 +129,7 @@ export function guestLine({
     ...(packages && {update: {strategy: packages}}),
   }
   const remarks = [
-    ...(sameNode ? ['on its own node'] : []),
+    ...(sameNode ? ['backups stay on the same node'] : []),
     ...(hasHelperScript
       ? [`update: {strategy: helper-script} updates its application, and ${HELPER_SCRIPT_WARNING}`]
       : []),

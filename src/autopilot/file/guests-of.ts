@@ -40,7 +40,7 @@ export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<R
   return except
     .map(String)
     .filter((text) => !/[=~]/.test(text) && !isUsed(text))
-    .map((text) => `except lists ${text}, but no guest has that name or VMID`)
+    .map((text) => `the setting except lists ${text}, but no guest has that name or VMID`)
 }
 
 /**

@@ -361,7 +361,7 @@ const REMEDIES = dictionary<string>({
   on: 'use failure, success, all, or events, e.g. backup_failed',
   plugin: 'use the name of a program in plugins.d, without its folder',
   path: 'use an absolute path, e.g. /mnt/backups',
-  read_back: 'use a share or a size per month, e.g. 25% or 50GB, or 0 for none',
+  read_back: 'use a percentage or a size per month, e.g. 25% or 50GB, or 0 for none',
   root: 'use an absolute path, e.g. /mnt/backups',
   schedule: 'use e.g. "03:30", "sun 03:30", "daily", or a cron line',
   steps: 'use plain text for a manual step, or e.g. {restore: nextcloud} for a restore',

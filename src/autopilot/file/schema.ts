@@ -184,14 +184,14 @@ const destinationKeys = {
   ),
   max_age: optional(
     duration,
-    'Age at which the newest backup at this destination is too old, such as `10d`. A copy destination with `max_age` or its own `schedule` may be offline until then. Default: two intervals of the schedule.',
+    'Age at which the newest backup at this destination counts as too old, such as `10d`. A copy destination with `max_age` or its own `schedule` may stay offline until its newest copy reaches that age. Default: two intervals of the schedule.',
   ),
   read_back: optional(
     titled(
       'percentage or size',
       z.union([z.literal(0), z.string().check(z.refine((value) => parseReadBack(value).isOk()))]),
     ),
-    'How much old data to read from this destination each month to detect damage: a share such as `25%`, a size such as `50GB`, or `0` for none. New data is always read back once. Default: all data every 28 days.',
+    'How much old backup data to read from this destination each month to detect damage: a percentage such as `25%`, a size such as `50GB`, or `0` for none. New data is always read back once. Default: all data every 28 days.',
   ),
 }
 
@@ -227,7 +227,7 @@ const copy = z.strictObject({
   ),
   immutable: optional(
     z.boolean(),
-    'Set to `true` if the backup destination refuses deletion, such as an append-only REST server. The autopilot never deletes backups there, and proves daily that its credentials cannot.',
+    'Set to `true` if the backup destination refuses deletion, such as an append-only REST server. The autopilot never deletes backups there, and tests daily that its credentials do not allow deletion.',
     false,
   ),
   place: optional(
@@ -313,7 +313,7 @@ const backup = z.strictObject({
   ),
   export_cluster: optional(
     z.boolean(),
-    'Set to `false` to turn off the recovery bundle and its daily export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` read them.',
+    'Set to `false` to turn off the recovery bundle and its daily export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need the bundle and the export.',
     true,
   ),
   system_files: optional(
@@ -458,8 +458,14 @@ const update = z.strictObject({
     z.boolean(),
     'Back up a Compose project or an Unraid container just before the update. Without that backup, a rollback cannot restore data that the new version has migrated. Default: `true`.',
   ),
-  min_age: optional(duration, 'Replaces `updates.min_age` for this service. Use `0s` to install updates at once.'),
-  security_min_age: optional(duration, 'Replaces `updates.security_min_age` for this service.'),
+  min_age: optional(
+    duration,
+    'Minimum age of a version before it is installed. Overrides `updates.min_age` for this service. Use `0s` to install updates at once.',
+  ),
+  security_min_age: optional(
+    duration,
+    'Minimum age of a security update before it is installed. Overrides `updates.security_min_age` for this service.',
+  ),
 })
 
 const updates = z.strictObject({
@@ -486,7 +492,7 @@ const updates = z.strictObject({
   ),
   security_min_age: optional(
     duration,
-    'Minimum age of the security updates of `apt` and `dnf`, up to `min_age`. By default, security updates do not wait.',
+    'Minimum age of an `apt` or `dnf` security update before it is installed. Security updates never wait longer than `min_age`. By default, they do not wait.',
     '0s',
   ),
 })
@@ -505,7 +511,7 @@ const commonService = {
   backup: optional(z.boolean(), 'Set to `false` to exclude the service from backups. Default: `backup.enabled`.'),
   max_age: optional(
     duration,
-    'Age at which the newest backup of this service is too old, such as `7d` for a laptop that is often offline. Default: `backup.max_age`.',
+    'Age at which the newest backup of this service counts as too old, such as `7d` for a laptop that is often offline. Default: `backup.max_age`.',
   ),
   ...fileSettings,
   unit: optional(
@@ -603,7 +609,7 @@ const deploy = z.strictObject({
   start_stop: optional(someGuests, `Let a deployed autopilot start and stop guests. ${WHICH_GUESTS}`, false),
   inspect_originals: optional(
     someGuests,
-    `Let a deployed autopilot run programs in the original VM, so that a restore test can ignore systemd units that fail there too. ${WHICH_GUESTS}`,
+    `Let a deployed autopilot run programs in the original VM, to list its failed systemd units. A restore test then ignores those units in the restored VM. ${WHICH_GUESTS}`,
     false,
   ),
 })

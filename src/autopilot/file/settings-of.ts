@@ -157,7 +157,8 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
     const reason = isInCluster(service)
-      ? insideCheck(check) === undefined && 'this check needs a network, which test guests do not have'
+      ? insideCheck(check) === undefined &&
+        'this check needs a network, but the temporary guests of restore tests have none'
       : compose === undefined
         ? 'a restore test of files only compares their contents'
         : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
@@ -225,10 +226,12 @@ function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string
   )
   return [
     ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
-    ...(service['node'] === undefined ? [] : [`node of ${name} has no effect: guests are found on any node`]),
+    ...(service['node'] === undefined
+      ? []
+      : [`the node setting of ${name} has no effect: guests are found on any node`]),
     ...(service.unit === undefined || kindOf({type}).read?.({name, unit: service.unit})?.unit !== undefined
       ? []
-      : [`unit of ${name} has no effect with type: ${type}`]),
+      : [`the unit setting of ${name} has no effect with type: ${type}`]),
   ]
 }
 

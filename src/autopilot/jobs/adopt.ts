@@ -26,9 +26,13 @@ export function adoptDestination(autopilot: Autopilot, name: string | undefined)
     }
 
     if (adoptable.length === 0) {
-      return fail('not-supported', `${name ?? 'the primary destination'} has no folder or repository to adopt`, {
-        hint: 'A Proxmox storage needs no adoption. Select it with backup.storage in the config file',
-      })
+      return fail(
+        'not-supported',
+        `${name ?? 'the primary destination'} has no folder or repository to adopt for backups`,
+        {
+          hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
+        },
+      )
     }
 
     await refreshTargets(autopilot.fresh(), adoptable, 0)

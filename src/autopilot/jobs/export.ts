@@ -248,7 +248,7 @@ export function keptBundleNotes({settings, state}: Autopilot): string[] {
     .filter((target) => state.rootId(checkKey(target)) === KEPT)
     .map(
       (target) =>
-        `the recovery bundle in ${destinationLabel(target)} is not updated, because it has guests that the cluster lacks. ${LOST_GUESTS_STEP}`,
+        `the recovery bundle in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
     )
 }
 

@@ -42,7 +42,11 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   const {destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
   const {explanations, step} = splitAdvice(finding.nextStep)
-  const lines = [message, ...explanations, ...(holds.length > 0 ? ['The backup from before is held.'] : [])]
+  const lines = [
+    message,
+    ...explanations,
+    ...(holds.length > 0 ? ['The last backup before this change is held (kept from deletion).'] : []),
+  ]
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   if (step !== undefined && canAcknowledge(finding)) lines.push(`${purpose}, acknowledge finding ${id}.`)
   const fallback = canAcknowledge(finding)

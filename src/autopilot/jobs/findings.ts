@@ -303,7 +303,7 @@ function expireHolds(autopilot: Autopilot): void {
     else if (isReminderDue(finding, now)) {
       catalog.saveFinding({...finding, remindedAt: now})
       const held = counted(finding.holds?.length ?? 0, 'held backup')
-      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}: ${finding.message}`
+      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}, and can then be deleted: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
       autopilot.part(Outbox).queue({...reminder, title: 'held backup expires soon', severity: 'warning'})
     }

@@ -212,7 +212,7 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
     message: `the ${noun} will not fit in ${space.folder}: ${sizes}`,
     nextStep:
       deduplicatedBytes <= space.availableBytes
-        ? `${remedy}, or set backend: restic, which needs about ${formatSize(deduplicatedBytes)}`
+        ? `${remedy}, or set "backend: restic", which needs about ${formatSize(deduplicatedBytes)}`
         : `${remedy}. For details: homelab autopilot estimate`,
   }
 }
@@ -226,7 +226,7 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
       return `${destination}: to see how much verification will download per month: homelab autopilot estimate`
     const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
     const sizes = `about ${formatSize(nowBytes)} per month, and ${formatSize(fullBytes)} with all retained backups`
-    return `${destination}: verification downloads ${sizes}${without}. To change that, set read_back`
+    return `${destination}: verification downloads ${sizes}${without}. To download less, change the read_back setting`
   })
 }
 

@@ -64,9 +64,9 @@ export async function probeTargets(
 export function whyNotImmutable(autopilot: Autopilot, target: Target): string | undefined {
   const {name} = target.destination
   const probes = probesOf(autopilot, target)
-  if (probes === undefined) return `${name} has not been tested yet`
+  if (probes === undefined) return `${name} has not been tested for immutability yet`
   const isProven = probes.provenAt !== undefined && Math.abs(autopilot.timing.now() - probes.provenAt) < PROOF_MS
-  return isProven ? undefined : `${name} ${probes.doubt ?? 'has not been proven immutable for 3 days'}`
+  return isProven ? undefined : `${name} ${probes.doubt ?? 'has not passed the immutability test in the last 3 days'}`
 }
 
 async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isInteractive: boolean): Promise<void> {

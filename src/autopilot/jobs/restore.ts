@@ -62,9 +62,13 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   /** Fails with `not-supported` if single files of this service cannot be restored in place. */
   checkPartInPlace(service: ServiceSettings): Result<void, Failure> {
     if (this.autopilot.drivers.source(service).capabilities.partInPlace) return ok()
-    return fail('not-supported', `cannot restore single files of ${service.name} in place: it is a guest or a plugin`, {
-      hint: 'Use --path with --to DIR and copy the files, or use --in-place without --path',
-    })
+    return fail(
+      'not-supported',
+      `cannot restore single files of ${service.name} in place: it is a guest, or a plugin backs it up`,
+      {
+        hint: 'Use --path with --to DIR and copy the files, or use --in-place without --path',
+      },
+    )
   }
 
   /** Records and performs a restore that `preview` has accepted. Fails with a `RestoreFailure`. */

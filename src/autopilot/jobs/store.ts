@@ -95,7 +95,7 @@ function withSpaceDetails(
     `Then run: ${storeCommand(target)}`,
     ...(isPooled || kept.length === 0 || remedy.includes('restic')
       ? []
-      : ['With backend: restic, only changes take space']),
+      : ['The restic backend needs less space, because it stores only changes']),
   ]
   const details = {...failed.details, freeBytes, backups: kept.length}
   return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: steps.join('. '), details}

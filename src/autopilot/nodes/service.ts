@@ -218,7 +218,9 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       ([{sources}, subscription]) => updateFindings([{node, sources, subscription}]),
       () => [],
     )
-    return finding?.fix === undefined ? hint : `To use the repository without a subscription: ${finding.fix}`
+    return finding?.fix === undefined
+      ? hint
+      : `To use the package repository that needs no subscription: ${finding.fix}`
   }
 
   private drainPlan(node: string, {shutDownBlocked, withLocalDisks}: UpgradeRules) {
@@ -320,7 +322,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
  * (HA) would otherwise move migrated guests straight back to the node.
  */
 function noMaintenance(node: string, {message}: Failure): Failure {
-  return failure('refused', `cannot put ${node} into maintenance, so HA keeps its guests there: ${message}`, {
+  return failure('refused', `cannot put ${node} into maintenance mode, so HA keeps its guests there: ${message}`, {
     hint: `Run this on a node as root, then try again: ${shellLine(maintenanceCommand(node, true))}`,
   })
 }

@@ -123,7 +123,10 @@ export function quorumRisk(
   const {device, hasHa, members, quorate, votes} = cluster
   const refuse = (message: string, hint: string): Failure => ({kind: 'no-quorum', message, hint})
   if (!quorate)
-    return refuse('the cluster has no quorum', 'Start the other nodes first: homelab proxmox cluster status')
+    return refuse(
+      'the cluster has no quorum',
+      'Start the other nodes first. To check them: homelab proxmox cluster status',
+    )
   const {all, keeps, left} = keepsQuorum(members, node, votes, device)
   if (keeps) return undefined
   const problem = `without ${node} the cluster has no quorum: ${left} of ${all} votes are left`
@@ -131,15 +134,15 @@ export function quorumRisk(
     return refuse(
       problem,
       members.length === 2 && device === undefined
-        ? 'Add a quorum device (pvecm qdevice setup), or use --allow-quorum-loss: until the node is back, no guest can be started or changed'
-        : 'Start the other nodes and the quorum device first: homelab proxmox cluster status',
+        ? 'Add a quorum device (pvecm qdevice setup), or use --allow-quorum-loss. Without quorum, no guest can be started or changed until the node is back'
+        : 'Start the other nodes and the quorum device first. To check them: homelab proxmox cluster status',
     )
   }
 
   return hasHa
     ? refuse(
         `${problem}, and HA would reset the other nodes`,
-        'Remove the guests from HA first: homelab proxmox ha list',
+        'Remove the guests from HA first. To list them: homelab proxmox ha list',
       )
     : undefined
 }

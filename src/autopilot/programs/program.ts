@@ -435,7 +435,10 @@ export function failureOfProgram(
     return failure('permission', `${host.destination}: ${last.slice(last.indexOf(GATE_REFUSAL.prefix))}`)
 
   if (host !== undefined && GATE_MISSING.test(last))
-    return failure('permission', `${host.destination} has missed the last deployment. Run: homelab autopilot deploy`)
+    return failure(
+      'permission',
+      `${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
+    )
 
   const stopped = hasTimedOut === true ? 'did not end in time' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`

@@ -118,7 +118,11 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
     const root = RepositoryFolder.of(copy.backup)?.root
     if (root === undefined || !(await requireAdoption(root, copy, autopilot))) continue
     const hint = `Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
-    notes.push({subject: copy.name, message: `${root} has no backups, so it receives no copies yet`, hint})
+    notes.push({
+      subject: copy.name,
+      message: `${root} has no backups, so its disk may be missing. Nothing is copied there yet`,
+      hint,
+    })
   }
 
   return notes

@@ -57,9 +57,9 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
   const free = freeBytes(TEMPORARY) ?? 0
   if (sizeBytes * 2 <= free) return ok(TEMPORARY)
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
-  const needed = `a restore test of ${formatSize(sizeBytes)} needs twice that`
+  const needed = `a restore test of ${formatSize(sizeBytes)} needs twice that size`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
-    hint: 'Free some space there. The backup folder is used as well if no other user or machine can write to it',
+    hint: 'Free some space there. A test can also use the backup folder, if no other user or machine can write to it',
   })
 }
 

@@ -41,7 +41,7 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<reado
 }
 
 function bootOnlyWarning(reason: string): string {
-  return `${reason}, so only its start is tested, and no health checks`
+  return `${reason}, so only its start is tested, without health checks`
 }
 
 function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGuestFacts): Async<readonly string[]> {
@@ -96,7 +96,7 @@ async function boot(
   return booted.mapErr((failed) =>
     isForbidden
       ? withoutOriginal(failed)
-      : notTestable({...failed, message: `${failed.message}, and the original does not answer either`}),
+      : notTestable({...failed, message: `${failed.message}, and the original guest does not answer either`}),
   )
 }
 
@@ -150,7 +150,7 @@ async function runChecks(
 function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,
-    message: `${failed.message}, and the autopilot may not check whether the original has the same fault`,
+    message: `${failed.message}, and the autopilot is not allowed to check whether the original VM has the same fault`,
     hint: 'Check the original VM. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
   })
 }

@@ -103,7 +103,8 @@ export function isolatedProject(project: string, services: readonly TestService[
   // least likely to restart.
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
-  if (owner === undefined) return 'no container can start first and keep running'
+  if (owner === undefined)
+    return 'the test needs a container that starts first and keeps running, and the project has none'
 
   const hosts = [...new Set(services.flatMap((service) => hostNamesOf(service)))].map((name) => `${name}:127.0.0.1`)
   const isolated = services.map((service): [string, Fields] => {

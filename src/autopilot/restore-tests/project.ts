@@ -110,7 +110,7 @@ export function tryProject(
     // If a container was denied a Linux capability that it requests, it may have failed for that reason. Do not blame
     // the backup then.
     const withheld = extraCapabilities(deprived).join(', ')
-    return ok({notStarted: `${result.error.message}, and a test does not give ${deprived.name} ${withheld}`})
+    return ok({notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld}`})
   })
 }
 

@@ -289,7 +289,7 @@ export abstract class ServiceRuns<T extends object, Options extends RunOptions> 
     return gone === undefined
       ? ok(services.filter(({name}) => names.includes(name)))
       : err(
-          failure('not-found', `service ${gone} of this run is not in ${file}`, {
+          failure('not-found', `this run includes the service ${gone}, which is not in ${file}`, {
             hint: 'Add the service to the config file again, or start a new run',
           }),
         )

@@ -26,7 +26,7 @@ const RESTORED_FILES: ServiceFiles = {
  */
 export const clusterExport: ServiceKind = {
   type: CLUSTER_EXPORT,
-  description: 'The daily export of the cluster.',
+  description: 'The daily export of the cluster configuration.',
   settings: {},
   source: (service, autopilot) => ({
     ...fileRestorer(service, RESTORED_FILES, autopilot),
@@ -35,7 +35,7 @@ export const clusterExport: ServiceKind = {
     capture: () =>
       failAsync(
         'not-supported',
-        'the recovery bundle cannot be captured once for all destinations, because each gets its own',
+        'the recovery bundle cannot be shared between destinations: a separate bundle is created for each destination',
       ),
   }),
 }

@@ -39,7 +39,8 @@ export const compose: ServiceKind = {
       'Bind mounts of a `docker` service that are not backed up, such as a media library, by their paths on the host. Unlike with `exclude`, other mounts inside these folders are still backed up.',
     ),
   },
-  withoutFiles: 'add a second service of type generic; bind mounts and volumes are backed up automatically',
+  withoutFiles:
+    'to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically',
   read: (fields) => {
     const {compose: composePath, container, project} = fields as Readonly<Record<string, string | undefined>>
     // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.

@@ -26,7 +26,7 @@ export const host: ServiceKind = {
     database: DATABASE,
     optionalPaths: OPTIONAL_PATHS,
     inPlaceWarning:
-      'this restore also moves aside the configuration of packages and users added after the backup; to restore only some files, use --path',
+      'this restore also moves newer files out of the way, including the configuration of any package or user that was added after the backup; to restore only some files, use --path',
     async restorable(service, programs) {
       const paths = service.paths.length > 0 ? ok(service.paths) : await defaultPaths(service, programs)
       return paths.isErr() ? paths : ok(await withLinkTargets(paths.value, service.host, programs))

@@ -11,7 +11,7 @@ import type {Fields, Missing} from './kind.js'
 const database = z.strictObject({
   engine: described(
     z.enum(ENGINE_NAMES),
-    'The database engine. `mysql` includes MariaDB. `mongodb` and `other` need `consistency`.',
+    'The database engine. `mysql` includes MariaDB. The engines `mongodb` and `other` cannot be dumped, so they require the `consistency` setting.',
   ),
   path: optional(
     path,
@@ -50,11 +50,11 @@ export const fileSettings = {
   ),
   databases: optional(
     z.array(database),
-    'Databases that cannot be detected, such as a server on another host, and logins for detected databases that need one.',
+    'Databases to back up that are not detected automatically, such as a server on another host. Also use this list to give a login to a detected database.',
   ),
   consistency: optional(
     z.enum(CONSISTENCIES),
-    'Whether to `pause` or `stop` the containers or the systemd unit of a database that cannot be dumped, while its files are copied. If the service has no known database, it is interrupted while all of its files are read.',
+    'How to get a consistent copy of a database that cannot be dumped: `pause` or `stop` its containers or systemd unit while its files are copied. A service without a known database is paused or stopped while all of its files are read.',
   ),
   exclude: optional(
     z.array(text),

@@ -116,7 +116,7 @@ export function drillText(report: DrillReport, time: string): string {
     targetSeconds === undefined
       ? ''
       : isTooSlow(report)
-        ? `, **more than the target of ${formatDuration(targetSeconds)}**`
+        ? `, **more than the time limit of ${formatDuration(targetSeconds)}**`
         : ` of ${formatDuration(targetSeconds)}`
   const found = steps.filter(({finding}) => finding !== undefined)
   return [

@@ -34,7 +34,7 @@ export const pluginKeys = {
   options: optional(z.record(z.string(), z.unknown()), 'Settings that the autopilot passes to the plugin unchanged.'),
   timeout: optional(
     duration,
-    'Time limit for one call of the plugin. While a hypervisor plugin transfers a guest, the limit applies only to stalls.',
+    'Time limit for one call of the plugin. While a hypervisor plugin transfers a guest, the limit applies only to periods without progress.',
     '1h',
   ),
 }

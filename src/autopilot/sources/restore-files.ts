@@ -140,7 +140,7 @@ function checkRequest(context: Context, request: RestoreRequest): Async<void> {
   const {inPlace, isResumed, target} = request
   return safeTry(async function* () {
     if (target === undefined && !inPlace)
-      return fail('usage', 'missing target', {
+      return fail('usage', 'missing target for the restore', {
         hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
       })
     if (target === undefined) yield* checkInPlace(context, request)
@@ -160,9 +160,13 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
     if (part !== undefined) yield* checkPart(context, part.path, yield* restorableOf(context))
     const {from, id, state} = backup
     if (isNamed || (from === undefined && state !== 'unknown')) return ok()
-    return fail('refused', from === undefined ? `${id} ${UNSIGNED}` : `${service.name} has only backups from ${from}`, {
-      hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
-    })
+    return fail(
+      'refused',
+      from === undefined ? `${id} ${UNSIGNED}` : `${service.name} has only backups that came from ${from}`,
+      {
+        hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
+      },
+    )
   })
 }
 
@@ -199,7 +203,7 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
     const summary = `${done} to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`
     const dumps = path.join(target, METADATA_FOLDER, DUMPS)
     if (!fs.existsSync(dumps) || isEmptyOrNew(dumps)) return ok({...result, summary})
-    return ok({...result, dumps, summary: `${summary}\nthe databases are dumps in ${dumps}`})
+    return ok({...result, dumps, summary: `${summary}\nthe database dumps are in ${dumps}`})
   })
 }
 

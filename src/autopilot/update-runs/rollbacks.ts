@@ -119,7 +119,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok(undefined)
-      : fail('check-failed', `the service does not work in its old state either: ${problem}`)
+      : fail('check-failed', `the service still does not work after the rollback: ${problem}`)
   }
 
   /**
@@ -167,7 +167,7 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
   async find({name}: ServiceSettings, updater: Updater): Promise<Result<RollbackPoint, Failure>> {
     return (await updater.rollbackPoints()).andThen(([newest]) =>
       newest === undefined
-        ? fail('not-found', `${name} has no snapshot of an update`, {
+        ? fail('not-found', `${name} has no snapshot from before an update`, {
             hint: `To restore a backup instead: homelab autopilot backup restore ${name}`,
           })
         : ok(newest),

@@ -593,9 +593,10 @@ describe('autopilot', () => {
 
   it('init writes a config file that marks backups stored on the node of their guest', async () => {
     const {exitCode, stderr} = await run('init')
-    expect([exitCode, fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# on its own node/g)?.length]).to.deep.equal([
-      0, 2,
-    ])
+    expect([
+      exitCode,
+      fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# backups stay on the same node/g)?.length,
+    ]).to.deep.equal([0, 2])
     expect(stderr).to.contain('backups of ci, playground stay on')
   })
 

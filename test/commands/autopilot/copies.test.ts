@@ -119,7 +119,11 @@ describe('copies at other destinations', () => {
     it('copies on a disk survive a break-in only while it is disconnected, even if another disk replaces it', async () => {
       configure({copies: [disk('usb', {max_age: '10d'})]})
       await backUp(0)
-      expect(await left()).to.include({state: 'problem', isThere: false, problem: 'the disk of usb is connected'})
+      expect(await left()).to.include({
+        state: 'problem',
+        isThere: false,
+        problem: 'the disk of usb is connected, so an intruder could erase it',
+      })
       fs.renameSync(at('usb'), at('drawer'))
       const {time} = await left()
       expect(await left()).to.include({state: 'ok', place: 'usb'})
@@ -148,13 +152,13 @@ describe('copies at other destinations', () => {
       addVault('vault', true)
       configure({storage: 'nas', export_cluster: false, copies: [VAULT]}, {name: 'db', type: 'vm'})
       await backUp(0)
-      expect((await left()).problem).to.contain('no current recovery kit leads to vault')
+      expect((await left()).problem).to.contain('no current recovery kit explains how to reach vault')
       await run('recovery-kit', '--yes')
       expect(await left()).to.include({state: 'ok', place: 'vault'})
       expect((await run('status')).exitCode).to.equal(0)
 
       addVault('full', false, 'root@pam')
-      expect((await left()).problem).to.equal('the login of storage full reaches the server of vault')
+      expect((await left()).problem).to.equal('the login of storage full gives access to the server of vault')
       cluster.simulator.world.store.of('storages').delete('full')
       configure(
         {storage: 'nas', export_cluster: false, copies: [{...VAULT, place: undefined}]},
@@ -187,7 +191,7 @@ describe('copies at other destinations', () => {
       expect(await left()).to.include({service: 'dns', state: 'ok', place: 'vault'})
 
       fs.writeFileSync(at('secrets/backup-key'), `${'A'.repeat(43)}\n`)
-      expect((await left()).problem).to.contain('no current recovery kit leads to vault')
+      expect((await left()).problem).to.contain('no current recovery kit explains how to reach vault')
     })
 
     it('recover --before needs neither the bundle in a folder nor the notes of backups, which an intruder can change', async () => {
@@ -500,7 +504,7 @@ describe('copies at other destinations', () => {
 
     it('validate --online reports that backups on a backup server cannot be copied to a folder', async () => {
       configure({proxmox_backup_server: SERVER, copies: [disk('usb')]}, {name: 'db', type: 'vm'})
-      const reason = 'is on a Proxmox Backup Server, which keeps no archives'
+      const reason = 'is on a Proxmox Backup Server, which does not store backups as archive files'
       const validated = await run('validate', '--online')
       expect([validated.exitCode, failures(validated)]).to.deep.equal([10, [`storage pbs ${reason}`]])
       const {error} = (await run('backup', 'copy')).result.results[0]

@@ -123,7 +123,7 @@ describe('the access of a deployed autopilot', () => {
     for (const [key, {path, type}] of [...acl.entries()]) if (path === '/vms/200' && type === 'token') acl.delete(key)
     const errors = await validationErrors()
     expect(errors.map(({error}) => error.message)).to.deep.equal([
-      'the deployed autopilot may not see the backups of VMID 200 on nas',
+      'the deployed autopilot is not allowed to list the backups of VMID 200 on nas',
       'homelab-autopilot@pve!autopilot lacks VM.Backup on /vms/200 (needed for backups of dns)',
     ])
   })

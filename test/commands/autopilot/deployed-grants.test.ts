@@ -184,7 +184,7 @@ describe('the API privileges of a deployed autopilot', () => {
     await ends(lab.inContainer('backup', 'run'))
     await proxmox('vm delete db --yes --force')
     const deleted = await ends(lab.inContainer('status'), 10)
-    expect(deleted.stdout).to.contain('may not see the backups').and.not.contain('someone else deleted')
+    expect(deleted.stdout).to.contain('is not allowed to list the backups').and.not.contain('someone else deleted')
 
     await send('POST /nodes/pve1/qemu vmid=300&name=db')
     await lab.cluster.simulator.advance(30)

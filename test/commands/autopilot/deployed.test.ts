@@ -153,7 +153,7 @@ describe('a deployed autopilot', () => {
     put(deployed, `${KEY}\n`)
     const {stderr} = await deploy()
     expect([own, inBox(deployed)].map((file) => fs.readFileSync(file, 'utf8').trim())).to.deep.equal([KEY, KEY])
-    expect(fs.readFileSync(/former key is in (\S+\.old)/.exec(stderr)![1]!, 'utf8')).to.equal(first)
+    expect(fs.readFileSync(/previous key of this machine is in (\S+\.old)/.exec(stderr)![1]!, 'utf8')).to.equal(first)
   })
 
   it('the deployed autopilot is not restarted or removed while a job is running', async () => {

@@ -112,14 +112,15 @@ describe('the storage prompt of autopilot init', () => {
   }
 
   it('counts the guests whose node cannot use the storage', async () => {
-    expect(await firstChoice(cluster)).to.match(/^nas .* 60 GiB are missing on local on pve3$/)
+    expect(await firstChoice(cluster)).to.match(/^nas .* needs 60 GiB more on local on pve3$/)
   })
 
   it('does not count the guests that --except excludes', async () => {
-    for (const except of ['ci', '101', 'name~^c']) expect(await firstChoice(cluster, [except])).to.match(/they fit$/)
+    for (const except of ['ci', '101', 'name~^c'])
+      expect(await firstChoice(cluster, [except])).to.match(/the backups fit$/)
   })
 
   it('does not say that backups of unknown size fit', async () => {
-    expect(await firstChoice({...cluster, estimates: []})).to.match(/no estimate for 2 guests$/)
+    expect(await firstChoice({...cluster, estimates: []})).to.match(/no size estimate for 2 guests$/)
   })
 })

@@ -103,7 +103,7 @@ describe('the recovery bundle and the kit', () => {
     fs.renameSync(at('usb'), at('mounted'))
     expect((await run('recover --kit kit.yaml --yes', 5, 'new')).stderr)
       .to.contain('no recovery bundle found')
-      .and.contain('Check the kit')
+      .and.contain('Check the recovery kit')
     expect((await run('recover --from mounted --yes', 8, 'new')).stderr).to.contain('cannot verify the signature')
 
     const typed = fs.readFileSync(at('kit.yaml'), 'utf8').replace(at('usb'), at('mounted'))

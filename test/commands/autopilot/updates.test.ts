@@ -77,7 +77,7 @@ describe('autopilot update', () => {
     )
     expect(await lab.text('update', 'dns')).to.equal('dns: up to date\n')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
-    expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state of \d{4}-[\d: -]+\n$/)
+    expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state from \d{4}-[\d: -]+\n$/)
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
   })
 
@@ -86,7 +86,7 @@ describe('autopilot update', () => {
     expect(await lab.text('update', '--dry-run')).to.contain('would install the updates of db')
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
     await lab.run('update')
-    expect(await lab.text('rollback', 'db', '--dry-run')).to.contain('would return db to its state of')
+    expect(await lab.text('rollback', 'db', '--dry-run')).to.contain('would return db to its state from')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
   })
 

@@ -20,12 +20,12 @@ describe('connections from a restored guest to the outside', () => {
       ...['net0 is connected to a network', 'onboot is 1', 'lock is backup', 'serial1 uses /dev/ttyS0 of the node'],
     ])
     expect(vm({scsi0: 'nas:106/vm-106-disk-0.raw', ide2: '/dev/sr0,media=cdrom', scsi1: '/dev/sdb'})).to.deep.equal([
-      'scsi0 is nas:106/vm-106-disk-0.raw, which is not its own',
-      'ide2 is /dev/sr0, which is not its own',
-      'scsi1 is /dev/sdb, which is not its own',
+      'scsi0 is nas:106/vm-106-disk-0.raw, which is not a volume of this guest',
+      'ide2 is /dev/sr0, which is not a volume of this guest',
+      'scsi1 is /dev/sdb, which is not a volume of this guest',
     ])
     expect(container({mp0: '/srv/films,mp=/films', 'lxc.mount': 'a\nb'})).to.deep.equal([
-      ...['mp0 is /srv/films, which is not its own', 'lxc.mount connects it to its node (a)'],
+      ...['mp0 is /srv/films, which is not a volume of this guest', 'lxc.mount connects it to its node (a)'],
     ])
   })
 

@@ -577,7 +577,7 @@ describe('dashboard', () => {
         health.add([{...one, ...(result as {state: 'up'}), checkedAt: NOW}], NOW - ago * 60_000),
       )
     const page = await read('/services/db')
-    expect(page).to.contain('Each check since 31 Jan 2026, 11:58: 1 failed')
+    expect(page).to.contain('Health checks since 31 Jan 2026, 11:58: 1 failed')
     expect(page).to.contain('11:58: 30 ms').and.contain('11:59: failed').and.contain('12:00: 20 ms')
   })
 

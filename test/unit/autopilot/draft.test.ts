@@ -72,7 +72,7 @@ describe('the config file that init drafts', () => {
     expect(full.split('\n')).to.include.members([
       ...['hypervisor: {context: "my: lab"}', '  storage: nas  # Proxmox storage for VMs and containers'],
       ...['  root: /srv  # folder on this machine for file backups', 'except: [tag=test, "105"]'],
-      '  - {name: 1st, type: vm, vmid: 7, storage: local, health_checks: []}  # on its own node',
+      '  - {name: 1st, type: vm, vmid: 7, storage: local, health_checks: []}  # backups stay on the same node',
     ])
     expect(parse(full)).to.deep.include({guests: 'all'})
     expect(full).not.to.contain('usual')

@@ -26,7 +26,7 @@ describe('drills', () => {
     ])
     expect(drillText(report, 'Wednesday')).to.equal(`# Drill: fire
 
-Wednesday: **not finished**, **1 of 4 steps failed**. It took 11m 50s, **more than the target of 10m**.
+Wednesday: **not finished**, **1 of 4 steps failed**. It took 11m 50s, **more than the time limit of 10m**.
 
 | step | result | time |
 | --- | --- | --- |

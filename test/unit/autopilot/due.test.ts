@@ -64,7 +64,7 @@ describe('when a channel sends an alert', () => {
     expect(story({0: failed, 5: failed, 10: other, 1440: failed, 1500: made}, 2000)).to.deep.equal([
       `0 begins: the disk is full; Since minute 0.; ${SEE}`,
       `60 begins: no answer; Since minute 0.; ${SEE}`,
-      '1500 ends: 3 GiB; The problem since minute 0 was: the disk is full',
+      '1500 ends: 3 GiB; The problem began at minute 0: the disk is full',
     ])
   })
 

@@ -80,7 +80,7 @@ describe('the autopilot config file', () => {
     expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
     expect(settings.warnings).to.deep.equal([
       'the dns check in restore_testing of a has no effect: a restore test of files only compares their contents',
-      'the dns check in restore_testing of b has no effect: this check needs a network, which test guests do not have',
+      'the dns check in restore_testing of b has no effect: this check needs a network, but the temporary guests of restore tests have none',
     ])
   })
 
@@ -169,7 +169,7 @@ services:
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',
       '3:18 notifications[0].ur: is not a known key (did you mean url?)',
-      '4:71 notifications[1].smtp_password_file: is a second source for smtp_password (keep only one source for the secret)',
+      '4:71 notifications[1].smtp_password_file: is a second source for the secret smtp_password (keep only one source for the secret)',
       '6:25 services[0].backup_paths: cannot be used with type: vm (to back up files, add a second service of type generic)',
       '7:5 services[1].backup_paths: is missing (list the folders to back up)',
     ])
@@ -241,10 +241,10 @@ services:
   - {name: b, type: vm, compose: /srv/b, pre: 'true', update: {strategy: compose}}`
     expect(await problems(text)).to.deep.equal([
       '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
-      '2:29 services[0].backup_paths: cannot be used with type: docker (add a second service of type generic; bind mounts and volumes are backed up automatically)',
+      '2:29 services[0].backup_paths: cannot be used with type: docker (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
       '3:25 services[1].compose: cannot be used with type: vm (remove it, or use type: docker)',
       '3:42 services[1].pre: cannot be used with type: vm (to back up files, add a second service of type generic)',
-      '3:64 services[1].update.strategy: compose needs a Compose project (use type: docker with the folder of the Compose project)',
+      '3:64 services[1].update.strategy: the strategy compose needs a Compose project (use type: docker with the folder of the Compose project)',
     ])
     const {monitoring, services} = (
       await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]')

@@ -220,7 +220,7 @@ describe('restore tests', () => {
     clock.advance(SECOND)
     const options = {parallel: 1, signal: new AbortController().signal}
     const {results} = await tests().start([db], {...options, onNote: (text) => notes.push(`${text} ${did.length}`)})
-    expect(notes).to.deep.equal(['db: its guest agent is off, so only its start is tested, and no health checks 0'])
+    expect(notes).to.deep.equal(['db: its guest agent is off, so only its start is tested, without health checks 0'])
     expect(results[0]).to.have.nested.property('value.checks').that.deep.equals(['login on the serial console'])
     expect(results[0]).to.have.nested.property('value.warnings').that.has.length(1)
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'watch', 'delete 900'])

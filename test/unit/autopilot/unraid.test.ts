@@ -48,7 +48,7 @@ describe('the state of an Unraid server', () => {
     [{disks: {disk2: {status: 'DISK_NP_DSBL', id: '', idSb: ''}}}, 'disk2 is missing and disabled'],
     [{disks: {disk1: {numErrors: '2'}}}, 'disk1 (BIG_D1) has had 2 read or write errors'],
     [{disks: {cache: {fsStatus: 'Unmountable: wrong or no file system'}}}, 'cache (FAST_C1) cannot be mounted'],
-    [{disks: {'ssd.b': {id: 'S\u001B[2J', status: 'DISK_WRONG'}}}, 'ssd.b (S?[2J) was replaced by a wrong disk'],
+    [{disks: {'ssd.b': {id: 'S\u001B[2J', status: 'DISK_WRONG'}}}, 'ssd.b (S?[2J) was replaced by an unexpected disk'],
     [{disks: {disk1: {status: 'DISK_ODD'}}}, 'cannot check: disk1 (BIG_D1) has the unknown status "DISK_ODD"'],
     [{variables: {sbSyncErrs: '5'}}, 'the last parity check found 5 errors'],
     [{variables: {sbSyncErrs: '1', sbSyncExit: '-4'}}, 'the last parity check found 1 error'],
@@ -231,6 +231,8 @@ describe('the templates of Unraid', () => {
   it('the update strategy unraid needs a container', () => {
     const service = {name: 'web', type: 'docker', update: {strategy: 'unraid'}}
     expect(checkService({...service, container: 'web'})).to.deep.equal([])
-    expect(checkService({...service, compose: '/srv/web'})[0]?.message).to.equal('unraid needs a Docker container')
+    expect(checkService({...service, compose: '/srv/web'})[0]?.message).to.equal(
+      'the strategy unraid needs a Docker container',
+    )
   })
 })

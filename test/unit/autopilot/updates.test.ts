@@ -280,7 +280,7 @@ describe('updates', () => {
       'not-found',
     )
     expect(results[0]).to.have.nested.property('value.updates').that.has.length(11)
-    expect(texts[2]).to.contain('has no snapshot of an update')
+    expect(texts[2]).to.contain('has no snapshot from before an update')
   })
 
   it('a service is reported as broken if its update cannot be rolled back', async () => {

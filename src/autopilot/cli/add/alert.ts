@@ -85,7 +85,7 @@ export function sendTestAlert(
     if (newTopic !== undefined && command.runtime.stderr.isTTY) command.note(subscribeText(newTopic))
     if (!mayAsk || (yield* command.prompt.confirm('A test alert was sent. Did it arrive?', '--yes', true))) return ok()
     return fail('check-failed', 'the test alert did not arrive', {
-      hint: 'Check the address and the settings of your app',
+      hint: 'Check the address of the notification channel, and the settings of the app that receives the alerts',
     })
   })
 }

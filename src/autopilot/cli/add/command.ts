@@ -19,7 +19,9 @@ import {AutopilotCommand} from '../command.js'
 
 export const addFlags = {
   ...dryRunFlag,
-  'skip-test': Flags.boolean({description: 'Save without testing, for example while a host is offline.'}),
+  'skip-test': Flags.boolean({
+    description: 'Save the new entry without testing it, for example while a host is offline.',
+  }),
 }
 
 /** A new config entry, such as a folder or a notification channel, that `autopilot add` tests and saves. */
@@ -76,7 +78,11 @@ export abstract class AddCommand extends AutopilotCommand {
   protected refuseIfDeployed(folder: string, hint: string): void {
     const {container} = this
     if (container === undefined) return
-    this.fail('refused', `the autopilot runs in the container ${container}, not on the machine with ${folder}`, {hint})
+    this.fail(
+      'refused',
+      `the autopilot runs in the container ${container}, so it cannot access ${folder} on this machine`,
+      {hint},
+    )
   }
 
   /** Returns the settings as they would be after adding a config entry. The entry's secrets are not written to disk. */
@@ -115,7 +121,8 @@ export abstract class AddCommand extends AutopilotCommand {
       return this.present({...result, dryRun}, {text})
     }
 
-    const [purpose, words] = this.container === undefined ? addition.next : ['apply it in the container', 'deploy']
+    const [purpose, words] =
+      this.container === undefined ? addition.next : ['apply the change to the deployed autopilot', 'deploy']
     const next = `homelab autopilot ${words}${this.fileWords}`
     const text = [...tested, `added ${noun} ${name} to ${file}`, `To ${purpose}: ${next}`].join('\n')
     return this.present({...result, next}, {text})

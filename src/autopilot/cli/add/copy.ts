@@ -69,7 +69,7 @@ export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddr
     [backup.root, repositoryAddress(backup), backup.storage].some((other) => isSameAddress(address, other)),
   )
   if (same === undefined) return ok()
-  const use = same.isPrimary ? 'holds the backups themselves' : `is the destination ${same.name}`
+  const use = same.isPrimary ? 'holds the primary backups' : `is the destination ${same.name}`
   return fail('already-exists', `${address} already ${use}`, {hint: 'Choose another disk, server or storage'})
 }
 
@@ -82,12 +82,12 @@ export async function sharedDiskWarning(
   const others = destinationsOf(settings).filter((other) => other.name !== name)
   const disks = others.map((other) => ({
     folder: folderOf(other.backup),
-    label: `the same disk as ${other.isPrimary ? 'the backups' : other.name}`,
+    label: `the same disk as ${other.isPrimary ? 'the primary backups' : other.name}`,
   }))
   for (const disk of [...disks, {folder: '/', label: 'the system disk'}]) {
     if (disk.folder === undefined || !(await isFolderResponsive(disk.folder)) || !isSameDisk(folder, disk.folder))
       continue
-    return `${folder} is on ${disk.label}, so its copies would be lost with that disk. If it should be another disk, mount that disk and run: ${adoptCommand({name})}`
+    return `${folder} is on ${disk.label}, so its copies would be lost with that disk. If you meant to use a different disk, mount it there and run: ${adoptCommand({name})}`
   }
 
   return undefined
@@ -108,7 +108,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
     if (backup.storage !== undefined) {
       const cluster = await autopilot.cluster()
       const found = await cluster.asyncAndThen((pve) => pve.service(AutopilotInventory).draft(backup.storage))
-      const asFolder = `For a folder, write ./${backup.storage}`
+      const asFolder = `If you meant a folder, use ./${backup.storage}`
       yield* found.mapErr((failed) => ({...failed, hint: [asFolder, failed.hint].filter(Boolean).join('. ')}))
     }
 

@@ -56,7 +56,7 @@ export const removableQuestion: Question = {
   ask: 'Is the disk always connected?',
   choices: () => [
     {value: '', text: 'Always', details: 'a missing disk is reported as a problem'},
-    {value: 'yes', text: 'Now and then', details: 'you get an alert when its newest copy is too old'},
+    {value: 'yes', text: 'Only sometimes', details: 'you get an alert when the newest copy on the disk is too old'},
   ],
 }
 

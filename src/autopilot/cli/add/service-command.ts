@@ -23,7 +23,10 @@ export const serviceFlags = {
   name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
   host: textFlag('SSH host that has the folder, e.g. root@nas. Default: this machine.', 'HOST'),
   exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
-  root: textFlag('Folder on this machine in which to store file backups. Required if the config file has none.', 'DIR'),
+  root: textFlag(
+    'Folder on this machine in which to store file backups. Required if the config file has no backup folder yet.',
+    'DIR',
+  ),
   ...addFlags,
 }
 
@@ -124,7 +127,9 @@ export abstract class AddServiceCommand extends AddCommand {
       const address = yield* destination.describe()
       const {root} = settings.backup
       if (root !== undefined && service.host === undefined && isWithin(folder, root))
-        return fail('usage', `${folder} is inside the backup folder ${root}`, {hint: 'Choose a folder outside of it'})
+        return fail('usage', `${folder} is inside the backup folder ${root}`, {
+          hint: 'Choose a folder outside the backup folder',
+        })
       if (destination.folder !== undefined) yield* checkWritable(destination.folder)
       return ok(`${folder} is readable, and its backups go to ${address}`)
     })

@@ -326,7 +326,7 @@ async function copyProgram(inside: DeployedContainer, file: string): Promise<Res
  */
 function withAddressHint(problem: string): string {
   return problem.includes('Permission denied (publickey')
-    ? `${problem}. If the host sees the container under another address, such as behind NAT, add that address to deploy.ssh_from`
+    ? `${problem}. If the host sees the container under a different IP address, for example because of NAT, add that address to deploy.ssh_from`
     : problem
 }
 

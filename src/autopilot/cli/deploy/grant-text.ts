@@ -9,9 +9,9 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
   [
     /^\/vms/,
     /^VM\.Backup$/,
-    'With VM.Backup on a guest, the token can also read and delete its backups on these storages, including protected ones, and restore over it while it is stopped.',
+    'With VM.Backup on a guest, the token can also read and delete its backups on these storages, including protected ones. While the guest is stopped, the token can overwrite it with a backup.',
   ],
-  [/^\/vms/, /^VM\.Allocate$/, 'With VM.Allocate on a container, the token can also delete it.'],
+  [/^\/vms/, /^VM\.Allocate$/, 'With VM.Allocate on a container, the API token can also delete the container.'],
   [
     /^\/vms/,
     /^VM\.(?:Monitor|GuestAgent\.Unrestricted)$/,

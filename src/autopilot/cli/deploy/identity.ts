@@ -53,7 +53,7 @@ export function deployedContainer(pve: Pve, name: string): Async<Guest | undefin
     const pending = yield* pendingNote(pve, name)
     const notes = pending === undefined ? '' : (yield* pve.repository(GuestRepository).config(other))['description']
     if (pending !== undefined && String(notes).includes(pending)) return ok(other)
-    return fail('refused', `${guestLabel(other)} is not recorded as a container of "autopilot deploy"`, {
+    return fail('refused', `${guestLabel(other)} is not recorded as a container created by "autopilot deploy"`, {
       hint: `If an earlier version deployed this container, or you restored it from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
       details: {reason: 'unrecorded-container', vmid: other.vmid},
     })
@@ -157,7 +157,7 @@ function findContainer(pve: Pve, selector: string): Async<Guest | undefined> {
 
 function checkName(guest: Guest, name: string): Result<Guest, Failure> {
   if (guest.name === name) return ok(guest)
-  return fail('refused', `${guestLabel(guest)} must have the name of the autopilot, "${name}"`, {
+  return fail('refused', `${guestLabel(guest)} must be named "${name}", like the autopilot deployment`, {
     hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
   })
 }

@@ -49,7 +49,7 @@ export async function removeDeployment(
   const container = isReplaced ? undefined : command.unwrap(found)
   const isKnown = record?.name === name || key.listedHosts.length > 0 || (await command.unwrap(access.isGranted(name)))
   if (container === undefined && !isKnown)
-    command.fail('not-found', `no autopilot was deployed to a container "${name}"`)
+    command.fail('not-found', `no autopilot was deployed to a container named "${name}"`)
 
   const steps = [
     ...(container === undefined

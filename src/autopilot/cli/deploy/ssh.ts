@@ -130,7 +130,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   if (hosts.length === 0) return ['the container needs no SSH access']
   const on = (access: GrantedHost['access']): string[] =>
     hosts.filter((host) => host.access === access).map(({label}) => label)
-  const from = ["the container's address (its subnet with DHCP)", ...(settings.deploy?.ssh_from ?? [])]
+  const from = ["the container's address (or its subnet, if it uses DHCP)", ...(settings.deploy?.ssh_from ?? [])]
   const grants = nodeGrants(settings, needs).flatMap(({isRootBecause, text}) => [
     ...wrapped(text, 4),
     ...(isRootBecause === undefined ? [] : wrapped(`EQUIVALENT TO ROOT on all nodes: ${isRootBecause}`, 6)),
@@ -142,7 +142,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheld = [...new Set(restored.flatMap(({service}) => service ?? []))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
   )
-  const withheldText = `restoring ${shortList(withheld)} from a folder or repository, or as root, needs --local or deploy.restore_as_root`
+  const withheldText = `restoring ${shortList(withheld)} from a folder or repository, or as root, needs the flag --local or the setting deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
     ...on('sftp').map(

@@ -190,7 +190,7 @@ function missingPrivileges(missing: readonly PrivilegeNeed[], login: string): Re
   const grantee = {kind: login.includes('!') ? 'token' : 'user', id: login} as const
   const commands = grantCommands([{path: '/', privileges}], 'AutopilotExtra', grantee).join(' && ')
   return fail('permission', `${login} lacks ${lacks.join('; ')}`, {
-    hint: `Run as an administrator: ${commands}. If one of these paths has its own ACL for this login, add the role there instead`,
+    hint: `Run as an administrator: ${commands}. If your user or token already has an ACL entry on one of these paths, add the role to that entry instead`,
     details: {missing: missing.map(({path, privilege, purpose}) => ({path, privilege, purpose}))},
   })
 }

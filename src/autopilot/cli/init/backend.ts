@@ -27,7 +27,7 @@ const INSTALLERS = [
 ] as const
 
 const WITHOUT_RESTIC =
-  'restic is not installed, so each backup of files is a full archive. With this retention policy, the archives need about 30 times the size of the files. To store only changes, install restic and set backend: restic before the first backup'
+  'restic is not installed, so each backup of files is a full archive. With this retention policy, the archives need about 30 times the size of the files. To store only changes, install restic and set "backend: restic" before the first backup'
 
 interface BackendChoice {
   readonly backend?: Backend | undefined
@@ -49,9 +49,13 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
   const existing = root === undefined ? undefined : await existingBackend(root)
   const wanted = choice.backend ?? existing
   if (choice.backend === undefined && existing === 'files')
-    command.note(`${root} already has archives, so the backend remains files. To store only changes: --backend restic`)
+    command.note(
+      `${root} already has archives, so backups will still be full archives. To store only changes, add --backend restic`,
+    )
   else if (existing !== undefined && existing !== wanted)
-    await command.warning(`the backups that are already in ${root} can be restored only with backend: ${existing}`)
+    await command.warning(
+      `the backups that are already in ${root} can be restored only with the setting "backend: ${existing}"`,
+    )
   if (wanted === 'files') return wanted
   if ((await isInstalled('restic', programs)) || (await offerRestic(command, choice, programs))) return 'restic'
 
@@ -124,9 +128,9 @@ export async function passwordLines(
     const where =
       typeof given === 'string'
         ? `The password is in ${given}`
-        : `The first backup saves it in ${passwordFile(address)}`
+        : `The first backup saves the password in ${passwordFile(address)}`
     lines.push(
-      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${where}. The recovery kit includes it: homelab autopilot recovery-kit`,
+      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${where}. The recovery kit includes the password. To print the kit: homelab autopilot recovery-kit`,
     )
   }
 
@@ -145,5 +149,5 @@ export async function capacityLine(settings: AutopilotSettings, now: number): Pr
   const {archives, chunks} = storageUse(estimateStorageNeed([], {sizeBytes: free}, options)!, [], options)
   const neededBytes = backend === 'restic' ? chunks.fullBytes : archives.fullBytes + free
   const fitting = Math.round(free * (free / neededBytes))
-  return `${root} has ${formatSize(free)} free: with this retention policy, that is enough for about ${formatSize(fitting)} of files`
+  return `${root} has ${formatSize(free)} free: with this retention policy, that is enough to back up about ${formatSize(fitting)} of files`
 }

@@ -29,7 +29,7 @@ import {spaceFor, type ClusterFacts} from './space.js'
 import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
 
 const WITHOUT_CLUSTER =
-  'no Proxmox VE cluster is connected, so this setup is for folders.\nTo include VMs and containers, first run: homelab auth login'
+  'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
 
 /** What `autopilot init` did with the config file, for the JSON output and for people. */
 export interface Written {
@@ -89,7 +89,7 @@ export abstract class InitCommand extends DiscoveryCommand {
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(shortageText(room))
     if (unknown.length > 0)
       await this.warning(
-        `cannot tell whether the backups of ${unknown.join(', ')} fit; for the reason: homelab autopilot validate --online${this.fileWords}`,
+        `cannot tell whether the backups of ${unknown.join(', ')} fit on their storage; to see why, run: homelab autopilot validate --online${this.fileWords}`,
       )
   }
 
@@ -185,18 +185,22 @@ export abstract class InitCommand extends DiscoveryCommand {
     for (const {entry, section} of declarationsOf(hosted)) declared = withServices(declared, [inline(entry)], section)
     const {added, gone, needed, text} = await refreshText(declared, changes, newOnHosts(settings, hosted), isValid)
     for (const name of needed)
-      await this.warning(`${name} was deleted from the cluster, but other settings in ${file} need it, e.g. depends_on`)
+      await this.warning(
+        `${name} was deleted from the cluster, but other settings in ${file} still refer to it, e.g. depends_on`,
+      )
     await this.write(file, before, text)
     await this.reportFileSpace(await this.unwrap(this.load({file})))
     if (settings.guests === undefined && changes.added.length > 0)
-      this.note(`to include new guests without this command, add to ${file}: guests: all`)
+      this.note(`to include new guests automatically, add "guests: all" to ${file}`)
     if (!hasGuests && (await currentContext(this.environment, context)) !== undefined)
-      this.note(`${file} backs up no VMs or containers; to include those of the current context, add: guests: all`)
+      this.note(
+        `${file} backs up no VMs or containers; to include those of the current cluster, add "guests: all" to the file`,
+      )
     const unchanged =
       mismatch === undefined ? 'is up to date' : `is unchanged, and still backs up ${mismatch.configured}`
     const lines = [
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
-      ...(gone.length === 0 ? [] : [`commented out, because they were deleted: ${gone.join(', ')}`]),
+      ...(gone.length === 0 ? [] : [`commented out, because these guests were deleted: ${gone.join(', ')}`]),
     ]
     return {
       result: {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},

@@ -26,7 +26,7 @@ export const answerFlags = {
   })(),
   'install-restic': Flags.boolean({
     description:
-      'Install restic with the package manager of this machine if it is missing. --yes alone never does that.',
+      'Install restic with the package manager of this machine if it is missing. --yes alone never installs restic.',
   }),
   notify: Flags.option({
     description: 'How to receive alerts: on your phone with the ntfy app, or by email.',
@@ -48,7 +48,9 @@ export const answerFlags = {
     'Copy all backups to a second destination: a folder, a Proxmox VE storage or a restic repository, e.g. sftp:me@example.org:/homelab.',
     'DESTINATION',
   ),
-  removable: Flags.boolean({description: 'The disk of --copy-to may be unplugged.'}),
+  removable: Flags.boolean({
+    description: 'Treat the --copy-to destination as a removable disk that is not always connected.',
+  }),
 }
 
 /** The flags for the steps that follow once the config file is written. */

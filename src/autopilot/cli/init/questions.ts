@@ -84,7 +84,7 @@ function alertQuestions(): readonly Question[] {
     },
     {
       key: '--mail-user',
-      ask: 'User at the mail server (the password comes later):',
+      ask: 'User name for the mail server (the password is asked later):',
       when: isMail,
       usual: (answers) => answers['--mail-to']?.[0],
     },
@@ -153,9 +153,9 @@ function storageChoice(name: string, cluster: ClusterFacts, except: readonly str
   const {rooms, unknown} = spaceFor(cluster, name, except)
   const problems = [
     ...rooms.flatMap((room) =>
-      room.missingBytes === undefined ? [] : `${formatSize(room.missingBytes)} are missing on ${storageLabel(room)}`,
+      room.missingBytes === undefined ? [] : `needs ${formatSize(room.missingBytes)} more on ${storageLabel(room)}`,
     ),
-    ...(unknown.length === 0 ? [] : [`no estimate for ${counted(unknown.length, 'guest')}`]),
+    ...(unknown.length === 0 ? [] : [`no size estimate for ${counted(unknown.length, 'guest')}`]),
   ]
   const others = rooms.filter(({storage}) => storage !== name).map((room) => storageLabel(room))
   const elsewhere = others.length === 0 ? '' : `; guests that cannot use ${name} go to ${others.join(', ')}`
@@ -166,7 +166,7 @@ function storageChoice(name: string, cluster: ClusterFacts, except: readonly str
   const isLocal = first?.shared !== true && first?.type !== 'pbs'
   return {
     value: name,
-    text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'they fit'}`,
+    text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'the backups fit'}`,
     details: `the backups will need about ${formatSize(needed)}${elsewhere}${isLocal ? '; this storage is local, so its backups would be lost with the node' : ''}`,
   }
 }

@@ -49,7 +49,7 @@ export async function askStartPlan(
       : {
           value: 'serve',
           text: 'In this terminal',
-          details: 'systemd is not running here, so it stops when you log out',
+          details: 'systemd is not running here, so the autopilot stops when you log out',
         },
   ]
   // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
@@ -135,7 +135,7 @@ async function install(setup: Setup): Promise<Proof> {
   const {autopilot, command, fileWords} = setup
   if (!(await hasSystemd(autopilot.programs))) {
     return notRunning(
-      `This machine has no running systemd, so no service was installed. To run it until you log out: homelab autopilot serve${fileWords}`,
+      `This machine has no running systemd, so no service was installed. To run the autopilot until you log out: homelab autopilot serve${fileWords}`,
     )
   }
 
@@ -157,7 +157,7 @@ async function install(setup: Setup): Promise<Proof> {
   // `autopilot install --start` exits with a nonzero code if systemd lingering is off, which means that the daemon
   // stops at logout. That command also prints the fix.
   const survivesLogout = exitCode === 0
-  const duration = survivesLogout ? 'also after you log out or reboot' : 'but only until you log out; see the warning'
+  const duration = survivesLogout ? 'even after you log out or reboot' : 'but only until you log out; see the warning'
   const login = dashboardLogin(autopilot, runtime.uid)
   const dashboard = login.match(
     ({loginUrl}) => `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):\n${loginUrl}`,

@@ -9,8 +9,8 @@ const METHODS = dictionary<string>({
   copy: 'copied in a consistent state',
   dump: 'dumped',
   files: 'not in use, so its files are copied',
-  pause: 'copied while it is paused',
-  stop: 'copied while it is stopped',
+  pause: 'copied while the database is paused',
+  stop: 'copied while the database is stopped',
 })
 
 /**
@@ -27,6 +27,6 @@ export function databaseLines(service: string, plans: readonly DatabasePlan[]): 
 }
 
 function methodText({container, method, problem, remedy}: DatabasePlan): string {
-  if (problem !== undefined) return `not protected while it is in use, because ${problem}. ${remedy}`
+  if (problem !== undefined) return `not backed up safely while it is in use, because ${problem}. ${remedy}`
   return `${METHODS[method]}${container === undefined ? '' : ` in the container ${container}`}`
 }

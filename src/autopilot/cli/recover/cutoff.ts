@@ -11,7 +11,7 @@ import {destinationsOf} from '../../settings/target.js'
  * cannot detect them. The user must say when the break-in happened.
  */
 export const BREAK_IN_NOTE =
-  'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and may run commands.'
+  'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and restoring them may run malicious commands.'
 
 export const cutoffFlags = {
   before: momentFlag({description: 'Recover the state from before a break-in at this time, e.g. 2026-01-31T18:00.'}),
@@ -19,7 +19,10 @@ export const cutoffFlags = {
     'The fingerprint that `autopilot repository quarantine` printed. With --before, each remote repository needs one.',
     'HEX',
   ),
-  trust: textsFlag('With --before, also use this destination, such as a disk that was unplugged.', 'DESTINATION'),
+  trust: textsFlag(
+    'With --before, also trust the backups at this destination, such as a disk that was unplugged during the break-in.',
+    'DESTINATION',
+  ),
 }
 
 interface CutoffFlagValues {

@@ -41,7 +41,7 @@ export function installAutopilot(
 function afterBreakIn(configFile: string): Note {
   return {
     subject: SUBJECT,
-    message: `an intruder knows the old signing key and every secret in ${configFile}, so the key was not installed`,
+    message: `an intruder may know the old signing key and every secret in ${configFile}, so the key was not installed`,
     hint: `Delete ${SIGNING_KEY} if the config folder has one, and replace all passwords, tokens and SSH keys. Then: homelab autopilot backup run && homelab autopilot recovery-kit`,
   }
 }

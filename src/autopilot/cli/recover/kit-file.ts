@@ -71,7 +71,7 @@ export function readKit(file: string): Result<KitContent, Failure> {
     () => fs.readFileSync(file),
     (error) =>
       failure('not-found', `cannot read the recovery kit ${file} (${(error as NodeJS.ErrnoException).code})`, {
-        hint: 'Type the printed kit into a file, and pass its path to --kit',
+        hint: 'Type the printed recovery kit into a file, and pass its path to --kit',
       }),
   )()
     .andThen((bytes) => decodeText(bytes, file))
@@ -79,12 +79,12 @@ export function readKit(file: string): Result<KitContent, Failure> {
 }
 
 function parseKit(content: string, file: string): Result<KitContent, Failure> {
-  const invalid = (problem: string, hint = 'Compare the file with the printed kit') =>
+  const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit') =>
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
   if (/^(?:backup:|## Start from nothing)/m.test(content))
     return invalid(
       'the kit was made by an earlier version of homelab',
-      'Follow the steps that are printed on the kit, or use --from DESTINATION',
+      'Follow the steps that are printed on the recovery kit, or use --from DESTINATION',
     )
   const lineCounter = new LineCounter()
   const document = parseDocument(content, {schema: 'failsafe', lineCounter, prettyErrors: false})
@@ -106,6 +106,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
     return invalid(`unknown key ${key.slice(0, 20)}`, didYouMean(key, Object.keys(kitSchema.shape)) || undefined)
   }
 
-  if (field === 'signing_key') return invalid('signing_key must have 43 letters, digits, dashes and underscores')
+  if (field === 'signing_key')
+    return invalid('signing_key must have 43 characters (letters, digits, dashes or underscores)')
   return invalid(field === '' ? 'each line must have the form "key: value"' : `${field} is missing or mistyped`)
 }

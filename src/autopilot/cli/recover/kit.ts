@@ -279,9 +279,11 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
   return [
     ...(locked === undefined
       ? []
-      : [`the password of a repository may exist only on this machine; to print it: ${PRINT}${flag}`]),
+      : [
+          `the password of a repository may exist only on this machine; to print it in the recovery kit: ${PRINT}${flag}`,
+        ]),
     ...unprintedKeys(autopilot, storages).map(
-      (name) => `the encryption key of ${name} may exist only on the nodes; to print it: ${PRINT}`,
+      (name) => `the encryption key of ${name} may exist only on the nodes; to print it in the recovery kit: ${PRINT}`,
     ),
   ]
 }
@@ -298,7 +300,7 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
 /** Returns the instructions and warnings that are printed with the recovery kit. */
 export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
   return [
-    `Created on ${at.slice(0, 10)}. Keep this kit in a different building from your servers.`,
+    `Created on ${at.slice(0, 10)}. Keep this recovery kit in a different building from your servers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),

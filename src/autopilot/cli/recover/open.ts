@@ -26,7 +26,7 @@ import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from
  * all` would find none. The file is not installed with the config.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
-const CHECK_KIT = 'Check the kit for typing errors. If the backups have moved, change their address in the kit'
+const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
 
 /**
  * Where a recovery starts: either a recovery kit file or a backup destination. The destination can be a name from the
@@ -88,7 +88,7 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
     const target = bundleTargets(settings).find(({destination}) => destination.name === name)
     if (target === undefined) {
       const hint =
-        'Only folders and restic repositories hold a recovery bundle, and not if backup.export_cluster is false'
+        'Only folders and restic repositories hold a recovery bundle. No bundle is stored if backup.export_cluster is false'
       return fail('not-found', `--from: ${name} holds no recovery bundle`, {hint})
     }
 
@@ -196,7 +196,7 @@ function readFrom(
     )
     const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
     const [target] = bundleTargets(settings)
-    if (target === undefined) return fail('not-found', 'the kit names no destination')
+    if (target === undefined) return fail('not-found', 'the recovery kit names no destination')
     const stored = await readBundle(host, await host.open(settings), target, access.isEncrypted)
     yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
     return stored

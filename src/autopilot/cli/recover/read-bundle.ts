@@ -154,7 +154,7 @@ function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
       'not-found',
       `no recovery bundle from before ${new Date(cutoff.time).toISOString()} found in ${address}`,
       {
-        hint: 'Check the address and the time. A copy of a repository must keep the modification times of its files',
+        hint: 'Check the address and the --before time. If you copied the repository, the copy must preserve the modification times of its files',
       },
     )
   }
@@ -179,6 +179,6 @@ async function requireTrust({trust}: RecoveryHost, address: string): Promise<Res
   const risk = 'Anyone with write access to the destination may have added commands to the config in the bundle'
   if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
   return fail('refused', problem, {
-    hint: `${risk}. Use --kit FILE, and check its signing_key for typing errors. Without a kit, run the command in a terminal to confirm`,
+    hint: `${risk}. Use --kit FILE, and check its signing_key for typing errors. Without a recovery kit, run the command in a terminal to confirm`,
   })
 }

@@ -18,7 +18,7 @@ export async function rehearseRecovery(
 ): Promise<Result<RecoveryPlan, Failure>> {
   if (bundleTargets(autopilot.settings).length === 0) {
     return fail('not-found', 'cannot rehearse a recovery: no destination holds a recovery bundle', {
-      hint: 'Set backup.root or add a restic repository to backup.copies, and leave backup.export_cluster on. Without a bundle, the cluster settings cannot be recovered',
+      hint: 'Set backup.root or add a restic repository to backup.copies, and leave backup.export_cluster on. Without a recovery bundle, the cluster settings cannot be recovered',
     })
   }
 

@@ -80,7 +80,7 @@ function section(heading: string, items: readonly string[]): string[] {
 function plannedLine({backup, guest, isLate, kind, name, restoreRun}: PlannedService): string {
   const details = [
     backup === undefined
-      ? 'its backup is chosen once the backup storages are added'
+      ? 'its backup will be chosen after the backup storages have been added to the cluster'
       : `backup from ${asTime(new Date(backup.time).toISOString())} in ${backup.place ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
     guest && `VMID ${guest.vmid} on ${guest.node}`,
     kind === 'system' && 'restored to a folder only',

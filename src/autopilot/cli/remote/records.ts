@@ -84,7 +84,7 @@ function readRecords(environment: AppEnvironment): Result<readonly DeploymentRec
   }
 
   return fail('config-invalid', `cannot read the list of deployed autopilots in ${file}`, {
-    hint: 'Delete the deployment list, and run: homelab autopilot deploy. To run a command on this machine, add --local',
+    hint: 'Delete that file, and run: homelab autopilot deploy. To run a command on this machine, add --local',
   })
 }
 

@@ -40,7 +40,7 @@ export function shareSigningKey(
       const former = `${local}.${environment.unique()}.old`
       fs.copyFileSync(local, former)
       onWarning?.(
-        `this machine now uses the signing key of ${container}; its former key is in ${former}. Print the recovery kit again: homelab autopilot recovery-kit`,
+        `this machine now uses the signing key of ${container}; the previous key of this machine is in ${former}. Print the recovery kit again: homelab autopilot recovery-kit`,
       )
     }
 

@@ -101,7 +101,7 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
       return refuse(c, failure('permission', 'this dashboard is read-only: the daemon was started with --read-only'))
     const formKey = createHmac('sha256', credentials.signingKey()).update(`form ${token.hash}`).digest('base64url')
     if (isChange && bearer === undefined && !isSame((await formOf(c))['key'] ?? '', formKey))
-      return refuse(c, failure('permission', 'this form is out of date; go back and load the page again'))
+      return refuse(c, failure('permission', 'this form is out of date; go back and reload the page'))
 
     const visitor: Visitor = {
       token,

@@ -89,10 +89,10 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
  * kept as a reference for detecting gradual data loss.
  */
 function Hold({holder}: {readonly holder: string}) {
-  if (holder === 'baseline') return <State tone="held">held as a baseline</State>
+  if (holder === 'baseline') return <State tone="held">kept to detect gradual file loss</State>
   return (
     <State tone="held">
-      held by <a href={`#finding-${holder}`}>{holder}</a>
+      kept for finding <a href={`#finding-${holder}`}>{holder}</a>
     </State>
   )
 }

@@ -70,7 +70,7 @@ export function LastChecks({checks, clock}: {readonly checks: ServiceHistory['la
   const [first] = checks
   if (first === undefined) return <></>
   const failed = checks.filter(({responseMs}) => responseMs === undefined).length
-  const text = `Each check since ${clock.text(first.time)}: ${failed === 0 ? 'no failures' : `${failed} failed`}`
+  const text = `Health checks since ${clock.text(first.time)}: ${failed === 0 ? 'no failures' : `${failed} failed`}`
   return (
     <figure>
       <figcaption>{text}</figcaption>

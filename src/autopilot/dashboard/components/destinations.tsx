@@ -69,7 +69,8 @@ function FolderUsage({
       <p class="detail">
         Uses about {formatSize(usedBytes)}
         {space !== undefined && ` of the available ${formatSize(space.availableBytes)}`}.
-        {neededBytes !== undefined && ` Forecast: ${formatSize(neededBytes)} with all retained backups.`}
+        {neededBytes !== undefined &&
+          ` Forecast: ${formatSize(neededBytes)} once the retention policy keeps its full number of backups.`}
       </p>
       {missingBytes !== undefined && <State tone="warn">Needs {formatSize(missingBytes)} more space</State>}
     </>

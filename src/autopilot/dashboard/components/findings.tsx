@@ -90,7 +90,8 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
       </State>
       {held !== undefined && (
         <p class="detail">
-          The backup from <b>{clock.dateAndAge(held.time)}</b> has the earlier data. It is held until{' '}
+          The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change. It will not be
+          deleted until{' '}
           {holdExpiresAt === undefined ? 'you acknowledge this finding' : clock.text(Date.parse(holdExpiresAt))}.
         </p>
       )}

@@ -41,9 +41,9 @@ export function BackupsPage({calendar, clock, scenarios, ...destinations}: Backu
         <Destinations {...destinations} />
       </section>
       <section aria-labelledby="survival">
-        <h2 id="survival">What would survive</h2>
+        <h2 id="survival">What would survive a disaster</h2>
         {scenarios === undefined ? (
-          <Pending>Locating the services and their backups…</Pending>
+          <Pending>Checking where the services and their backups are stored…</Pending>
         ) : (
           <SurvivalTable scenarios={scenarios} clock={clock} />
         )}

@@ -47,7 +47,8 @@ function connect(database: Database, shell: Shell): Async<Connection> {
 }
 
 function connectHint({kind}: Failure): string {
-  if (kind === 'not-supported') return 'Install mariadb-client, or set image under databases: for a remote server.'
+  if (kind === 'not-supported')
+    return 'Install mariadb-client. For a remote server, you can instead set image under databases: in the config file.'
   if (kind === 'authentication') return 'Set user and password for this database under databases: in the config file.'
   return 'Check that the server is running. If it has no socket, set its port under databases: in the config file.'
 }
@@ -149,7 +150,7 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     if (source.product !== target.product || (needsUpgrade && !canUpgrade)) {
       const needed = `${source.product} ${source.series}`
       return fail('not-supported', `a dump of ${needed} cannot be loaded into ${target.product} ${target.series}`, {
-        hint: `Install ${needed}, or set image under databases: for a remote server.`,
+        hint: `Install ${needed}. For a remote server, you can instead set image under databases: in the config file.`,
       })
     }
 
@@ -177,7 +178,10 @@ function serverOptions(settings: DumpContents['settings']): Result<string, Failu
     const value = settings[name]
     if (value === undefined) continue
     if (!/^[\w:;]+$/.test(value)) {
-      return fail('not-supported', `cannot create a server with ${name} = ${JSON.stringify(value)}`)
+      return fail(
+        'not-supported',
+        `cannot create a database server with the setting ${name} = ${JSON.stringify(value)}`,
+      )
     }
 
     lines.push(`loose-${name}=${value}`)

@@ -75,7 +75,7 @@ function loginHint({message}: Failure, {dataPath}: Shell): string {
   if (/^program \S+ not found/.test(message)) {
     return dataPath === undefined
       ? 'Install postgresql-client on the host, or set image for this database under databases: in the config file'
-      : 'Install the PostgreSQL client programs where the server runs, or set consistency: stop'
+      : 'Install the PostgreSQL client programs where the server runs, or set "consistency: stop" for the service'
   }
 
   return dataPath === undefined

@@ -62,7 +62,7 @@ function failureOf(at: ServiceFolder, action: string, error: unknown): Failure {
   const address = addressOf(at)
   if (codeOf(error) === 'EFBIG') {
     return failure('no-capacity', `the disk of ${address} cannot store a file this large: FAT limits files to 4 GiB`, {
-      hint: 'Format the disk with exFAT or ext4, or use backend: restic, which stores smaller files',
+      hint: 'Format the disk with exFAT or ext4, or use the restic backend, which stores smaller files',
     })
   }
 

@@ -58,6 +58,8 @@ function describe(context: StorageContext): Async<string> {
     yield* reads.checkStorage(guest.node, storage)
     const description = `storage ${storage} (${guestLabel(guest)} on ${guest.node})`
     if (await reads.mayKeepAll(storage)) return ok(description)
-    return ok(`${description}, which deletes old backups itself, because this login has no Datastore.Allocate`)
+    return ok(
+      `${description}, which deletes old backups itself, because this login lacks the Datastore.Allocate privilege`,
+    )
   })
 }

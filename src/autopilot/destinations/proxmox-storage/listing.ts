@@ -140,9 +140,13 @@ function checkVisible({autopilot, reads, service}: StorageContext, storage: stri
     const onGuest = yield* reads.privileges(`/vms/${vmid}`)
     const onStorage = yield* reads.privileges(`/storage/${storage}`)
     if (onGuest.includes('VM.Backup') && onStorage.includes('Datastore.AllocateSpace')) return ok()
-    return fail('permission', `the deployed autopilot may not see the backups of VMID ${vmid} on ${storage}`, {
-      hint: `${DEPLOY_AGAIN}. If ${service.name} was deleted, restore it with --local`,
-    })
+    return fail(
+      'permission',
+      `the deployed autopilot is not allowed to list the backups of VMID ${vmid} on ${storage}`,
+      {
+        hint: `${DEPLOY_AGAIN}. If ${service.name} was deleted, restore it with --local`,
+      },
+    )
   })
 }
 

@@ -114,8 +114,8 @@ export function checkCopyable(
 ): Async<void> {
   const {reads, service} = context
   const refuse = (subject: string) =>
-    fail('not-supported', `${subject} is on a Proxmox Backup Server, which keeps no archives`, {
-      hint: 'Set storage for this destination in backup.copies, e.g. another backup server; the guest is then backed up there, too',
+    fail('not-supported', `${subject} is on a Proxmox Backup Server, which does not store backups as archive files`, {
+      hint: 'In backup.copies, set storage to a second Proxmox storage, such as another backup server. The guest is then backed up to both',
     })
   return safeTry(async function* () {
     if (accepted.includes('native')) return ok()
@@ -132,9 +132,13 @@ export function checkCopyable(
  */
 export function listFiles(context: StorageContext, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   if (isOnBackupServer(receipt.id)) {
-    return failAsync('not-supported', `${receipt.id} is on a Proxmox Backup Server, which keeps no archives`, {
-      hint: `To browse the backup: homelab proxmox backup files ${receipt.id}`,
-    })
+    return failAsync(
+      'not-supported',
+      `${receipt.id} is on a Proxmox Backup Server, which does not store backups as archive files`,
+      {
+        hint: `To browse the backup: homelab proxmox backup files ${receipt.id}`,
+      },
+    )
   }
 
   const stream = streamOf({context, receipt, onDamage() {}})

@@ -98,7 +98,7 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     const changed = files.filter(({changedAt}) => readsAll || changedAt > readUntil)
     const bytes = changed.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
     if (isListing && bytes > MAX_LISTING_BYTES) {
-      checked.unread = `${formatSize(bytes)} in ${repository.name} have changed and will be verified by the next backup`
+      checked.unread = `${formatSize(bytes)} of data in ${repository.name} changed and will be verified by the next backup`
       return ok([])
     }
 

@@ -112,7 +112,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
       for await (const {entry, take} of readEntries(bytes)) {
         if (entry.path === '/') continue
         const node = await skipTo(entry.path)
-        if (node === undefined) throw new Error(`restic does not list ${toText(entry.path)}`)
+        if (node === undefined) throw new Error(`${toText(entry.path)} is missing from restic's file list`)
         await onFile({...node, ...defined({path: entry.path, link: entry.link, attributes: entry.attributes})}, take)
       }
     }

@@ -201,7 +201,8 @@ export class Repository {
    * that its disk is not mounted on the server.
    */
   gone(found: 'another one' | 'none'): Failure {
-    return failure('refused', `the repository of earlier backups is gone: there is ${found} now`, {
+    const current = found === 'none' ? 'no repository' : 'a different repository'
+    return failure('refused', `the repository of earlier backups is gone: ${current} is at its address`, {
       hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
@@ -240,7 +241,7 @@ export class Repository {
       const generated =
         this.folder === undefined
           ? ''
-          : `. If no password was configured then, the generated one is in ${passwordFile(address)}`
+          : `. If you did not set one, the generated password is in ${passwordFile(address)}`
       return {...failed, hint: `Use the password that the repository was created with${generated}`}
     }
 

@@ -150,7 +150,7 @@ function upload(
 
   function commit(summary: Summary): Async<Listed> {
     return safeTry(async function* () {
-      if (stored === undefined) return fail('unexpected', `nothing was written for ${service}`)
+      if (stored === undefined) return fail('unexpected', `no backup data was written for ${service}`)
       const {draft} = stored
       yield* integrity.readBack()
       // If the destination already had the snapshot, check it now, because `restic copy` skipped it without checking

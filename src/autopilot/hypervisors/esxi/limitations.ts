@@ -53,7 +53,7 @@ function ofRunningVm({settings}: Context, {hasTools}: Vm, {hasPciPassthrough}: H
   const isShutDown = settings.backupMode === 'shutdown'
   const found: Limitation[] = []
   if (hasPciPassthrough) {
-    const text = 'ESXi takes no snapshots of a running VM that has a PCI device of the host'
+    const text = 'ESXi cannot snapshot a running VM that uses a PCI device of the host'
     if (!isShutDown) found.push({feature: 'backup', text, remedy: PASSTHROUGH_HINT})
     found.push({feature: 'rollback', text, remedy: 'Set update.snapshot to false'})
   }

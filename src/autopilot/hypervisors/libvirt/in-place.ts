@@ -41,7 +41,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
       // `archive` is always set when this callback runs, because the restore has read the whole backup by then.
       restorable: async () => restorablePaths(service, domain, archive ?? new DomainArchive()),
       foreignHint: ({name}) =>
-        `If the disks of the VM belong there, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
+        `If the disks of the VM belong in that folder, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
       beforeRestore: async () =>
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()

@@ -171,9 +171,13 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
 }
 
 function foreignSnapshot(domain: string, disk: string): Result<never, Failure> {
-  return fail('conflict', `cannot roll back ${domain}: disk ${disk} has a newer snapshot that is not the autopilot's`, {
-    hint: 'Delete that snapshot first, or restore a backup',
-  })
+  return fail(
+    'conflict',
+    `cannot roll back ${domain}: disk ${disk} has a newer snapshot that the autopilot did not create`,
+    {
+      hint: 'Delete that snapshot first, or restore a backup',
+    },
+  )
 }
 
 function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): Async<void> {

@@ -45,7 +45,9 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
     // A forged backup could define a guest that has access to its host.
     if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
       const reason =
-        backup.from === undefined ? `${backup.id} ${UNSIGNED}` : `${service} has only backups from ${backup.from}`
+        backup.from === undefined
+          ? `${backup.id} ${UNSIGNED}`
+          : `${service} has only backups that came from ${backup.from}`
       return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
     }
 

@@ -89,7 +89,7 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     // Use the UUID or MAC addresses to tell a renamed guest from a new one. The creation time would not work, because a
     // clone inherits it from its template.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
-    const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, and is ${guestLabel(guest)} now`
+    const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, but is now ${guestLabel(guest)}`
     return fail('conflict', message, {
       hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
       details: {reason: GUEST_REPLACED},

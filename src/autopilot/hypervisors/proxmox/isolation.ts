@@ -85,5 +85,5 @@ function diskConnection(type: GuestType, vmid: number, key: string, text: string
   if (kind === 'cdrom' && !isPassthrough(type, key, text)) return undefined
   // Matches the guest's own volumes, e.g. nas:105/vm-105-disk-0.qcow2 or local-zfs:subvol-105-disk-0
   const own = new RegExp(`^[^:/]+:(?:${vmid}/)?(?:vm|subvol|base)-${vmid}-[^/]*$`)
-  return storage !== undefined && own.test(volume) ? undefined : `is ${volume}, which is not its own`
+  return storage !== undefined && own.test(volume) ? undefined : `is ${volume}, which is not a volume of this guest`
 }

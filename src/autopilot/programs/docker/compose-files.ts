@@ -67,7 +67,7 @@ export function applicationPaths(
     const missing = wanted.filter((path, index) => lines[index] === 'missing' && needed.includes(path))
     if (missing.length > 0) {
       return fail('not-found', `${missing.join(', ')} not found`, {
-        hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to exclude',
+        hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to the exclude setting',
       })
     }
 

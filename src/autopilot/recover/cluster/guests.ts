@@ -181,7 +181,10 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
   // with a reference to a missing volume.
   if ('efidisk0' in values && values['bios'] !== 'ovmf') {
     without.push('efidisk0')
-    manual.push({subject, message: 'is restored without efidisk0: it is only used and backed up with bios: ovmf'})
+    manual.push({
+      subject,
+      message: 'is restored without efidisk0: Proxmox VE backs up this disk only if the VM uses UEFI (bios: ovmf)',
+    })
   }
 
   const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)

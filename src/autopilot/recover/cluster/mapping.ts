@@ -30,20 +30,23 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
       fail<UserMap>('usage', `--map: invalid value "${value}": ${reason}`, {hint, details: {field: 'map', value}})
     const [, prefix, from, to] = /^(?:(storage|bridge|node):)?([\w.-]+)=([\w.-]+)$/.exec(value.trim()) ?? []
     if (from === undefined || to === undefined)
-      return invalid('expected KIND:OLD=NEW', 'Write storage:local-lvm=local-zfs, bridge:vmbr1=vmbr0 or node:pve2=pve')
+      return invalid(
+        'expected KIND:OLD=NEW',
+        'For example: storage:local-lvm=local-zfs, bridge:vmbr1=vmbr0 or node:pve2=pve',
+      )
 
     const allowed = KINDS.filter((kind) => prefix === undefined || kind === prefix)
     const [kind, other] = allowed.filter((candidate) => old[candidate].includes(from))
     if (kind === undefined) {
-      const known = allowed.map((candidate) => `${candidate}s: ${listOf(old[candidate])}`).join('; ')
+      const known = allowed.map((candidate) => `${listOf(old[candidate])} (${candidate}s)`).join('; ')
       return invalid(
         `the old cluster had no ${prefix ?? 'storage, bridge or node'} ${from}`,
-        `The old cluster had these ${known}`,
+        `Names in the old cluster: ${known}`,
       )
     }
 
     if (other !== undefined)
-      return invalid(`${from} is both a ${kind} and a ${other}`, `Write ${kind}:${value} or ${other}:${value}`)
+      return invalid(`${from} is both a ${kind} and a ${other}`, `Use ${kind}:${value} or ${other}:${value}`)
     if (!available[kind].includes(to))
       return invalid(`the new cluster has no ${kind} ${to}`, `Use one of ${listOf(available[kind])}`)
     const earlier = map[kind].get(from) ?? to

@@ -110,12 +110,16 @@ export class NetworkPlan {
     if (name === oldManagement && management !== undefined) {
       if (settings?.['bridge_vlan_aware'] === '1' && node.interfaces.get(management)?.['bridge_vlan_aware'] !== '1')
         this.note(node, management, 'is not VLAN-aware like the old management bridge, so VLAN trunks do not work')
-      return mapTo(management, 'the management bridge has another name')
+      return mapTo(management, 'the management bridge has a different name on the new node')
     }
 
     if (name !== management) return this.add(oldNode, name, name)
     if (managementOf(old) === undefined) {
-      this.note(node, name, 'is the management bridge, and the export does not show whether its guests were on the LAN')
+      this.note(
+        node,
+        name,
+        'is now the management bridge, so its guests join the LAN; the export does not show whether they were on it before',
+      )
       return name
     }
 
@@ -165,7 +169,7 @@ export class NetworkPlan {
     const hasParent = this.allOn(node).has(parent) && this.renamed(parent) === parent
     if (settings['type'] === 'vlan' && hasParent) this.add(oldNode, name, name)
     else if (networksOf(settings).length > 0 && !this.plannedOn(node).has(name))
-      this.note(node, name, `does not get its address ${networksOf(settings).join(' and ')} back`)
+      this.note(node, name, `is not given its old address ${networksOf(settings).join(' and ')}`)
   }
 
   /**

@@ -52,7 +52,11 @@ function addAcl(acl: SavedResource, translation: Translation, restored: Restored
   const own = [`token ${login}`, ...(user === 'root@pam' ? [] : [`user ${user}`, ...groups])]
   const granted = (key: string) => [settingsOf(present, 'acl', path)?.[key] ?? []].flat()
   const changing = own.filter((key) => [acl.settings[key] ?? []].flat().some((role) => !granted(key).includes(role)))
-  const rest = selection.without({...acl, id: path}, changing, 'a recovery never changes the rights of its own login')
+  const rest = selection.without(
+    {...acl, id: path},
+    changing,
+    'a recovery never changes the permissions of the login that it uses',
+  )
   if (Object.keys(rest.settings).length > 0) selection.add(rest)
 }
 
@@ -88,7 +92,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
   if (prunes === true) {
     const hint = `When all guests work, run on a node: pvesh set /cluster/backup/${shellWord(job.id)} --delete remove`
-    selection.note(job, `does not prune, so that the surviving backups on ${storage} are kept`, hint)
+    selection.note(job, `is restored with pruning off, so that the surviving backups on ${storage} are kept`, hint)
   }
 
   selection.add(

@@ -126,7 +126,7 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
   const name = id.slice(id.indexOf('/') + 1)
   const networks = target.nodes.flatMap(({interfaces}) => [...interfaces.values()].flatMap(networksOf))
   if (kind === 'sdn-subnet' && 'gateway' in settings && networks.some((cidr) => overlaps(cidr, name))) {
-    selection.skip(resource, 'a node has an address in this network')
+    selection.skip(resource, 'a node already has an address in this subnet')
     return
   }
 

@@ -63,7 +63,9 @@ export class BypassFinder {
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
 
     if (names.has(THIS_MACHINE))
-      return {reason: `${name} is served by this machine; if its address is a tunnel, set place for this copy`}
+      return {
+        reason: `${name} is served by this machine; if its address is a tunnel to another site, set "place" for this copy`,
+      }
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
       return {reason: `${name} is served by a node or guest of the cluster`}
     const service = autopilot.settings.services.find((other) => {
@@ -72,28 +74,29 @@ export class BypassFinder {
     })
     if (service !== undefined) {
       const login = service.host === undefined ? 'login' : 'SSH login'
-      return {reason: `the ${login} of ${service.name} reaches the server of ${name}`}
+      return {reason: `the ${login} of ${service.name} gives access to the server of ${name}`}
     }
 
     const {esxiHosts = []} = autopilot.settings
     const esxi = esxiHosts.find((other) => isThere(other.name) || isThere(esxiHostname(other)))
-    if (esxi !== undefined) return {reason: `the login to the ESXi host ${esxi.name} reaches the server of ${name}`}
+    if (esxi !== undefined)
+      return {reason: `the login to the ESXi host ${esxi.name} gives access to the server of ${name}`}
     const otherStorage = storages.find(({options, type}) => {
       const isSameLogin = type === 'pbs' && storage !== undefined && options['username'] === storage.options['username']
       return options['server'] !== undefined && isThere(String(options['server'])) && !isSameLogin
     })
     if (otherStorage !== undefined)
-      return {reason: `the login of storage ${otherStorage.storage} reaches the server of ${name}`}
+      return {reason: `the login of storage ${otherStorage.storage} gives access to the server of ${name}`}
     const other = destinationsOf(autopilot.settings).find(
       (candidate) => candidate.name !== name && this.#leadsTo(candidate, destination, host, isThere),
     )
-    if (other !== undefined) return {reason: `the login of ${other.name} reaches the server of ${name}`}
+    if (other !== undefined) return {reason: `the login of ${other.name} gives access to the server of ${name}`}
 
     // The backup server could be running in one of the cluster's guests. That cannot be ruled out, because the API does
     // not report the addresses of most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
-      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set place for this copy`,
+      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set "place" for this copy`,
       isUncertain: true,
     }
   }

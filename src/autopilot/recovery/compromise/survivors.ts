@@ -94,8 +94,8 @@ export async function survivorsOfCompromise(
     if (storage === undefined && source !== name)
       return `${name} has no recovery bundle; to store it: homelab autopilot backup copy --to ${name}`
     if (source === undefined && bundleTargets(settings).length > 0)
-      return `no recovery bundle would survive, so recover could not find the backups in ${name}`
-    const lack = storage === undefined ? 'has the password of' : 'leads to'
+      return `no recovery bundle would survive, so a recovery could not find the backups in ${name}`
+    const lack = storage === undefined ? 'has the password of' : 'explains how to reach'
     return `no current recovery kit ${lack} ${name}; to print one: ${print}`
   }
 
@@ -183,12 +183,16 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (other !== undefined) {
     // Do not rely on a rotated disk that has not been connected for too long. It may have failed and been replaced.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
-    const doubt = isInRotation ? undefined : `the other disk of ${name} is overdue, or ${name} has no max_age`
+    const doubt = isInRotation
+      ? undefined
+      : `the other rotating disk of ${name} has not been connected for too long, or ${name} has no max_age`
     outcomes.push({target, receipt: other, doubt})
   }
 
   const isConnected = failure === undefined && newestIntact(autopilot, target) !== undefined
-  return outcomes.length === 0 && isConnected ? [{problem: `the disk of ${name} is connected`}] : outcomes
+  return outcomes.length === 0 && isConnected
+    ? [{problem: `the disk of ${name} is connected, so an intruder could erase it`}]
+    : outcomes
 }
 
 function whyUnseen(autopilot: Autopilot, target: Target): string | undefined {

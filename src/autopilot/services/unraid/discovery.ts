@@ -88,7 +88,7 @@ export function dockerService(application: DiscoveredApplication): Found {
     ...(isStateless && {backup: false}),
     ...(shared.length > 0 && {exclude_mounts: shared}),
   }
-  const note = `these mounts are not backed up, because they do not look like appdata: ${shared.join(', ')}`
+  const note = `these mounts are not backed up, because they do not look like application data: ${shared.join(', ')}`
   return {...found, type: 'docker', options, ...(shared.length > 0 && {note})}
 }
 

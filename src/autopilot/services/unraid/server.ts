@@ -94,7 +94,7 @@ function needingArray(kind: ServiceKind): ServiceKind {
     limitations(service, autopilot) {
       const twice = [...duplicatePaths(service.paths)].map(([inner, outer]): Limitation => ({
         feature: 'restore',
-        text: `${inner} and ${outer} are the same files, so they cannot be restored in place together`,
+        text: `${inner} and ${outer} are the same files under two paths, so they cannot be restored in place together`,
         remedy: `Remove ${inner} from backup_paths`,
       }))
       if (kind.limitations === undefined) return okAsync(twice)

@@ -140,7 +140,7 @@ function prepare(
       safeTry(async function* () {
         const [link, target] = yield* query(LINK, ['sh', ...[...links].flat()], host, programs)
         if (link !== undefined) {
-          return fail('conflict', `${service.name} uses ${link}, which no longer leads to its data in ${target}`, {
+          return fail('conflict', `${service.name} uses ${link}, which no longer points to its data in ${target}`, {
             hint: `Make ${link} a symbolic link to ${target}, then run the same command again`,
           })
         }
@@ -163,7 +163,7 @@ function outermostPaths(components: readonly string[], {files, programs, service
     if (named.length === 0) return ok(yield* await files.paths(service, programs))
     const invalid = named.find((path) => path === '/' || !isPlainPath(path))
     if (invalid === undefined) return ok(outermost(named))
-    return fail('refused', `the backup of ${service.name} would replace ${invalid}`, {
+    return fail('refused', `the backup of ${service.name} would replace ${invalid}, which is not a safe path`, {
       hint: 'Restore the backup to a folder with --to DIR',
     })
   })

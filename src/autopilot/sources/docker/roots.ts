@@ -152,7 +152,7 @@ export function chooseRoots(
 
   const paths = chosen.map((stored) => targetOf(stored).path)
   if (outermost(paths).length < paths.length) {
-    return fail('refused', `symbolic links lead several paths of ${service} to the same folder`, {
+    return fail('refused', `several paths of ${service} point to the same folder through symbolic links`, {
       hint: `Check these paths, or restore with --to DIR: ${chosen.join(', ')}`,
     })
   }
@@ -172,7 +172,7 @@ export function checkTarget(
   {trusted}: Pick<HostState, 'trusted'>,
 ): Result<void, Failure> {
   if (!isPlainPath(path) || path === '/' || path.includes(PERMIT))
-    return fail('refused', `the backup of ${service} would replace ${path}`, {
+    return fail('refused', `the backup of ${service} would replace ${path}, which is not a safe path`, {
       hint: 'Restore the backup to a folder with --to DIR',
     })
   if (detachedVolume !== undefined) {
@@ -184,7 +184,7 @@ export function checkTarget(
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
   const allow = `mkdir -p ${shellWord(posix.dirname(path))} && touch ${shellWord(path + PERMIT)}`
   return fail('refused', `the backup would write to ${path}, a system path that ${service} does not use now`, {
-    hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to exclude`,
+    hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
   })
 }
 

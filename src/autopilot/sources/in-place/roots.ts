@@ -143,7 +143,8 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): A
       // If a parent directory was deleted, restore that too.
       const start = between[gap] ?? stored
       const name = rebase(start, folder, topName)
-      if (gap >= 0 && kinds[gap] !== 'missing') return err(obstacle(stored, `${toText(name)} is a ${kinds[gap]} now`))
+      if (gap >= 0 && kinds[gap] !== 'missing')
+        return err(obstacle(stored, `${toText(name)} is now a ${kinds[gap]} instead of a folder`))
       roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
     }
 

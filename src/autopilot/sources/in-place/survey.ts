@@ -179,7 +179,7 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
   if (stuck === undefined) return ok()
   return fail(
     'refused',
-    `cannot replace ${toText(stuck)}: it is or contains a mount point, backups or displaced files`,
+    `cannot replace ${toText(stuck)}: it is or contains a mount point, backups, or files that a restore moved aside`,
     {
       hint: 'Unmount the disk or move those files elsewhere, and run the same command again',
     },

@@ -32,7 +32,7 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const attempts = yield* new Journal(autopilot, service).latest()
     const [first, last] = [attempts[0], attempts.at(-1)]
     if (first === undefined || last === undefined)
-      return fail('not-found', `no restore in place of ${service.name} can be undone`)
+      return fail('not-found', `${service.name} has no in-place restore to undo`)
     const stores = attempts.flatMap((attempt) => attempt.stores)
     const found = yield* existing(siteOf(context, last), stores)
     const deleted = stores.find((store) => !found.has(store))

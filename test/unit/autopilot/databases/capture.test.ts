@@ -98,7 +98,7 @@ esac`
     stub({tar: writingTar(), docker: docker()})
     await lab.backUp()
     expect(problems()).to.deep.equal([
-      'MongoDB in /mongo is not protected: the database changed while its files were copied. Set consistency: pause for photos in the config file. Then run: homelab autopilot backup run photos',
+      'MongoDB in /mongo is not protected: the database changed while its files were copied. Set "consistency: pause" for photos in the config file. Then run: homelab autopilot backup run photos',
     ])
   })
 

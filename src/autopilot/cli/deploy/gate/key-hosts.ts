@@ -62,7 +62,7 @@ export class KeyHosts {
     }
 
     return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {
-      hint: 'Repair the host list. Or delete it, and manually remove the SSH key from hosts that are no longer in the config file',
+      hint: 'Repair that file, or delete it. If you delete it, manually remove the SSH key of the autopilot from hosts that are no longer in the config file',
     })
   }
 }

@@ -102,7 +102,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   const vms = guests.withNodes('root-only restores').filter((need) => !isContainer(need) && hasGuest(tested, need))
   const grants: NodeGrant[] = [
     ...guests.grant(containers, 'list the failed systemd units of', [listFailedUnits]),
-    ...guests.grant(vms, 'restore as test guests the backups of', [testVmRestore(scope.vmids, TEST_POOL)]),
+    ...guests.grant(vms, 'create test guests from the backups of', [testVmRestore(scope.vmids, TEST_POOL)]),
     {
       text: `remove devices and scripts from ${range}`,
       operations: [removeLxcLines, removePassthrough],

@@ -129,7 +129,7 @@ export class Mirror {
       const isExpected = fetched.has(entry.path) && fetched.get(entry.path) === undefined && entry.type !== 'link'
       if (!isExpected) throw new Error('the host sent a file that was not requested')
       dataBytes += entry.size
-      if (dataBytes > maxBytes) throw new Error(`the files have outgrown the free space in ${this.folder}`)
+      if (dataBytes > maxBytes) throw new Error(`the files no longer fit in the free space of ${this.folder}`)
       const number = count++
       const sha256 = entry.type === 'file' ? await saveFile(this.#incomingFile(number), entry, take) : undefined
       const json = JSON.stringify({...entry, sha256})

@@ -75,7 +75,7 @@ export function writeMirror(
       .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
       .orElse((failed) => {
         if (failed.kind !== 'not-supported') return err(failed)
-        const warning = `stored as one tar stream, so unchanged files were read again: ${failed.message}`
+        const warning = `the backup was stored as one tar stream, so unchanged files were read again: ${failed.message}`
         return ResultAsync.fromSafePromise(mirror.remove())
           .andThen(() => writeStream(writing, stream))
           .map((stored) => ({...stored, warnings: [...stored.warnings, warning]}))
@@ -176,7 +176,7 @@ function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirr
   for (const file of pending) {
     const {sizeBytes} = unpack(file)
     if (sizeBytes > maxBytes) {
-      const message = `a file of ${formatSize(sizeBytes)} needs twice as much free space in ${mirror.folder}`
+      const message = `a file of ${formatSize(sizeBytes)} needs twice its size in free space in ${mirror.folder}`
       return errAsync(failure('not-supported', message))
     }
 

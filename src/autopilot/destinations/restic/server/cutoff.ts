@@ -28,7 +28,7 @@ export function arrivedBy(
     return snapshotArrivals(folder.path).map((times) => snapshots.filter(({id}) => (times.get(id) ?? Infinity) <= time))
   const problem =
     fingerprints.length === 0
-      ? 'only the server knows when the backups arrived'
+      ? 'only the server knows which of them were uploaded before the break-in'
       : 'the snapshots do not match --fingerprint and --before'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
     hint: `Change the login on the repository server, and run this there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,

@@ -28,9 +28,13 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
     const needed = NEEDED.filter((kind) => kind !== 'index' || !isPruning)
     const lacking = needed.find((kind) => !early.some((file) => file.kind === kind))
     if (lacking !== undefined) {
-      return fail('refused', `nothing in ${path.join(folder, lacking)} arrived by ${new Date(time).toISOString()}`, {
-        hint: 'Check the time. A repository loses its arrival times if it is copied without -a, or pruned with restic itself',
-      })
+      return fail(
+        'refused',
+        `nothing in ${path.join(folder, lacking)} was uploaded by ${new Date(time).toISOString()}`,
+        {
+          hint: 'Check the time. A repository loses its upload times if it is copied without -a, or pruned with restic itself',
+        },
+      )
     }
 
     const snapshots = early.filter(({kind}) => kind === 'snapshots')

@@ -130,7 +130,7 @@ function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthro
       hint: 'Shut the VM down, and run the backup again. Monitoring works either way',
     })
   if (!isRunning || !hasPciPassthrough || failed.kind !== 'task-failed') return failed
-  return {...failed, hint: `ESXi takes no snapshots of a running VM that has a PCI device. ${PASSTHROUGH_HINT}`}
+  return {...failed, hint: `ESXi cannot snapshot a running VM that has a PCI device. ${PASSTHROUGH_HINT}`}
 }
 
 function explainLock(failed: Failure, {isRunning}: Vm): Failure {

@@ -54,6 +54,6 @@ export function readChain(
       file = resolvePath(parentFile, file, datastores)
     }
 
-    return refuse('not-supported', 'its snapshot chain does not lead to a base disk on a datastore')
+    return refuse('not-supported', 'its snapshot chain does not end in a base disk on a datastore')
   })
 }

@@ -199,7 +199,7 @@ function replacedVmNotes(
 function warningsOf({dropped, saved}: Pick<Uploaded, 'dropped' | 'saved'>): string[] {
   return [
     ...(dropped.length > 0
-      ? [`these devices and settings refer to the host, and were not restored: ${dropped.join(', ')}`]
+      ? [`these devices and settings depend on the ESXi host, and were not restored: ${dropped.join(', ')}`]
       : []),
     ...(saved.consistency === 'crash'
       ? ['the backup is crash-consistent: the guest boots as after a power failure']

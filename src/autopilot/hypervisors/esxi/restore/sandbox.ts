@@ -15,7 +15,7 @@ import {deleteUpload, uploadVm} from './upload.js'
 const PREFIX = 'homelab-test-'
 const FOLDER = /^homelab-test-(\d{8}-\d{6}-[\da-z]{4})-[\w.-]+$/
 const MAX_NAME_LENGTH = 80
-const NO_PROGRAMS = 'the autopilot runs no programs in ESXi VMs'
+const NO_PROGRAMS = 'the autopilot cannot run programs in ESXi VMs'
 const BOOT_MS = 600_000
 /** How long a restore test waits for VMware Tools if they were not running when the VM was backed up. */
 const RUN_MS = 180_000

@@ -225,7 +225,7 @@ function checkSpace(
         'no-capacity',
         `${name} has ${formatSize(freeBytes)} free, but the restore needs ${formatSize(neededBytes)}`,
         {
-          hint: 'Disks arrive at their full size before they are made thin. Free some space, or set restore_datastore',
+          hint: 'Disks are uploaded at their full size, then converted to thin disks. Free some space, or set restore_datastore',
         },
       )
   }

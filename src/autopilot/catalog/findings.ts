@@ -77,6 +77,11 @@ export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
   return kind !== 'backup-too-old' && kind !== 'not-immutable'
 }
 
+/** True for the notices that may mean lost data. They are as urgent as problems, although the backup itself succeeded. */
+export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
+  return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
+}
+
 /** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: Finding): string[] {
   const {holds = [], id, kind, nextStep} = finding

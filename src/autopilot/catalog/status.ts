@@ -169,6 +169,17 @@ export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatu
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
+/** Returns the state of a copy. An intact copy counts as a `problem` while a problem finding about its destination is open. */
+export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): string {
+  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
+  return state === 'ok' && hasProblem ? 'problem' : state
+}
+
+/** True if a service gets new backups. */
+export function hasBackups({backup}: ServiceStatus): boolean {
+  return backup !== 'off' && backup !== 'gone'
+}
+
 /**
  * Returns the unacknowledged problems and notices to show in the status of a service, including those about its
  * destinations.

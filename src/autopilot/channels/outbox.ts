@@ -31,6 +31,8 @@ const MAX_ROUNDS = 5
  * backups time to catch up.
  */
 const CATCH_UP_MS = 30 * 60_000
+/** An outage delays the alert about a problem at most this long, because the problem may have another cause by then. */
+const MAX_OUTAGE_WAIT_MS = 24 * 3_600_000
 const DEFAULT_STEP = nextStep('To see more', 'autopilot', 'status')
 
 /** Records alerts in the state database, and keeps every notification channel up to date on them. Queued alerts survive a crash. */
@@ -165,12 +167,17 @@ export class Outbox {
 
   /**
    * True if a problem's alert is postponed, because the channel already gets an alert about the outage that caused it.
-   * If the problem persists for `CATCH_UP_MS` after the outage, it is reported normally.
+   * A problem that outlasts the outage by `CATCH_UP_MS`, or has waited for `MAX_OUTAGE_WAIT_MS`, is reported normally.
    */
   private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
-    const {outage} = turns.findLast(({event}) => kindOfEvent(event).isEnd !== true) ?? {}
-    if (outage === undefined || this.mutedUntil(outage) !== undefined) return false
+    const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
+    const newest = turns.findLastIndex((turn) => !isEnd(turn))
+    const {outage} = turns[newest] ?? {}
+    if (outage === undefined || this.mutedUntil({key: `health ${outage}`, name: outage}) !== undefined) return false
+    const began = turns.findLastIndex((turn, index) => index < newest && isEnd(turn)) + 1
+    const {at: waitingSince = 0} = turns.slice(began).find((turn) => turn.outage !== undefined) ?? {}
+    if (Math.abs(timing.now() - waitingSince) >= MAX_OUTAGE_WAIT_MS) return false
     // The suspected outage is not confirmed yet. Postpone the alert until the next health checks confirm or clear it.
     if (health.last().get(outage)?.state === 'failing') return true
     const events = state.messages.subject(`health ${outage}`)?.turns ?? []
@@ -196,7 +203,7 @@ export class Outbox {
     const topic = key.split(' ')[0] as Topic
     const now = timing.now()
     const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText, remedy: DEFAULT_STEP}
-    const isMuted = this.mutedUntil(name) !== undefined
+    const isMuted = this.mutedUntil(subject) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now
     const isEarly = this.waitsForRun(topic, subject)
@@ -231,10 +238,14 @@ export class Outbox {
     return informed
   }
 
-  /** Returns when the mute of a service or node expires, or undefined if it is not muted. */
-  private mutedUntil(name: string): number | undefined {
+  /**
+   * Returns when the mute of a service or node expires, or undefined if it is not muted. An open-ended mute never hides
+   * a finding, such as a damaged backup, because a stopped service can stay muted forever.
+   */
+  private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
     const mutes = this.autopilot.state.messages.mutes()
-    return mutes.get(name) ?? mutes.get(name.split(' ')[0] ?? '')
+    const until = mutes.get(name) ?? mutes.get(name.split(' (')[0] ?? '')
+    return until === Infinity && key.startsWith('backup #') ? undefined : until
   }
 
   /**
@@ -243,7 +254,7 @@ export class Outbox {
    */
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot
-    const until = this.mutedUntil(subject.name)
+    const until = this.mutedUntil(subject)
     const isCovered = settings.channels.some((channel) => this.waitsForOutage(subject, channel))
     if (until === undefined && !isCovered && !subject.key.startsWith('channel ')) return subject
     if (until === Infinity) state.messages.unmute(subject.name)

@@ -29,6 +29,8 @@ export class SettingsWatch {
   private problem = ''
   private guestsAt = Number.NEGATIVE_INFINITY
   private used: string
+  /** The versions of the config file that the last finished call of `next` has seen. */
+  private seen: readonly string[]
 
   constructor(
     private readonly autopilot: Autopilot,
@@ -37,7 +39,13 @@ export class SettingsWatch {
   ) {
     this.digest = autopilot.settings.approved?.digest ?? this.digestNow().unwrapOr('')
     this.used = textOf(autopilot.settings, this.digest)
+    this.seen = [this.digest, this.digest]
     autopilot.fileProblem = ''
+  }
+
+  /** True if the config file was edited or approved since the last call of `next`. Sends no requests to the cluster. */
+  hasChanged(): boolean {
+    return this.versions().some((version, index) => version !== this.seen[index])
   }
 
   /**
@@ -46,9 +54,9 @@ export class SettingsWatch {
    */
   async next(): Promise<Autopilot | undefined> {
     const {file} = this.autopilot.settings
-    const current = this.digestNow().unwrapOr('')
-    const digest = approvedDigest(file, this.environment) ?? current
+    const [current, digest] = this.versions()
     const next = await this.reload(digest)
+    this.seen = [current, digest]
     this.autopilot.fileProblem = this.problem || (digest === current ? '' : outdatedText(file))
     return next
   }
@@ -87,6 +95,12 @@ export class SettingsWatch {
     const autopilot = isChanged ? await this.reader.open(alone.value) : this.autopilot
     const guests = await autopilot.part(AllGuests).refresh(await autopilot.cluster())
     return this.reader.load(guests.unwrapOr([]))
+  }
+
+  /** Returns the checksums of the saved config files, and of the version that the daemon may use. */
+  private versions(): [saved: string, approved: string] {
+    const saved = this.digestNow().unwrapOr('')
+    return [saved, approvedDigest(this.autopilot.settings.file, this.environment) ?? saved]
   }
 
   /** Returns a checksum of the config file and its service and plugin files. */

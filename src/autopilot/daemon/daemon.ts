@@ -44,6 +44,9 @@ export class Daemon {
   private readonly outage: StateOutage
   private readonly startedAt: number
   private isWarm = false
+  /** Aborted when the settings change. */
+  private outdated = new AbortController()
+  private reloading = Promise.resolve()
 
   /**
    * Creates the daemon.
@@ -83,33 +86,35 @@ export class Daemon {
   async run(signal: AbortSignal): Promise<void> {
     this.inBackground('resume', async () => this.begin(this.runs.unfinished(true), signal))
     while (!signal.aborted) {
-      const {health} = this.autopilot
-      const reload = new AbortController()
-      const current = AbortSignal.any([signal, reload.signal])
+      const {health, timing} = this.autopilot
+      this.outdated = new AbortController()
+      const current = AbortSignal.any([signal, this.outdated.signal])
       // Every service has its own timer that listens to this signal, so lift Node's limit on listeners.
       setMaxListeners(0, current)
       this.inBackground('daemon', () => this.repeat(current, signal))
-      await this.untilChanged(signal)
-      reload.abort()
+      while (!current.aborted) {
+        await timing.sleep(RELOAD_MS, current)
+        if (!current.aborted) await this.reload()
+      }
+
       await this.attempt('monitoring', async () => health.flush())
     }
 
     while (this.started.size > 0) await Promise.all(this.started)
   }
 
-  /** Waits until the config file changes, and then applies the new settings. */
-  private async untilChanged(signal: AbortSignal): Promise<void> {
-    const {timing} = this.autopilot
-    let next: Autopilot | undefined
-    while (next === undefined) {
-      await timing.sleep(RELOAD_MS, signal)
-      if (signal.aborted) return
-      await this.attempt('settings', async () => (next = await this.changed()))
+  /** Applies the new settings if the config file has changed. Calls run one after another, so older settings never replace newer ones. */
+  reload(): Promise<void> {
+    const apply = async (): Promise<void> => {
+      const next = await this.changed()
+      if (next === undefined) return
+      this.outdated.abort()
+      this.autopilot.reload(next)
+      this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
+      for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
     }
-
-    this.autopilot.reload(next)
-    this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
-    for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
+    this.reloading = this.reloading.then(() => this.attempt('settings', apply))
+    return this.reloading
   }
 
   /**

@@ -1,7 +1,7 @@
 import {counted} from '../../domain/text/lines.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
-import {backupVerdict, serviceStatus, type ServiceStatus} from '../catalog/status.js'
+import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../catalog/status.js'
 import {nextStep, type GoodNews} from '../channels/alert.js'
 import {allCopyTargets} from '../jobs/replicate.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../jobs/scrub.js'
@@ -17,7 +17,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
   const {health, settings, timing} = autopilot
   const now = timing.now()
   const services = serviceStatus(autopilot, now, currentHealth(health.last().values(), settings.monitoring, now))
-  const backedUp = services.filter(({backup}) => backup !== 'off' && backup !== 'gone')
+  const backedUp = services.filter((status) => hasBackups(status))
   const isThisWeek = (time: string | undefined): boolean => time !== undefined && now - Date.parse(time) <= WEEK_MS
   const problems = openProblems(autopilot, services)
   const omitted = problems.length - MAX_LISTED_PROBLEMS
@@ -27,7 +27,10 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     ...settings.copies.map(({name}) => {
       const copyOf = ({copies = []}: ServiceStatus) => copies.find(({place}) => place === name)
       const copied = backedUp.filter((status) => copyOf(status) !== undefined)
-      const hasCopy = (status: ServiceStatus) => copyOf(status)?.state === 'ok' && isThisWeek(copyOf(status)?.time)
+      const hasCopy = (status: ServiceStatus): boolean => {
+        const copy = copyOf(status)
+        return copy !== undefined && copyVerdict(status, copy) === 'ok' && isThisWeek(copy.time)
+      }
       return tally(`Copied to ${name}`, copied, hasCopy)
     }),
     ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),

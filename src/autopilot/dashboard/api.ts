@@ -6,7 +6,6 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {visitorOf} from './access/guard.js'
-import {BackupScans} from './data/backup-scans.js'
 import {Changes} from './data/changes.js'
 import type {ClusterCache} from './data/cluster-cache.js'
 import type {Facts} from './data/facts.js'
@@ -33,18 +32,8 @@ export interface DataSources {
 /** Adds the routes of the JSON API and the Prometheus metrics. */
 export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: DataSources): void {
   const {cluster, facts, pushUrl, slow} = sources
-  const scans = new BackupScans(autopilot, site.onError)
   const changes = new Changes(autopilot.state, facts, site.onError)
   const metrics = new Metrics(autopilot, facts, cluster)
-
-  for (const path of ['/api/v1/services/*', '/metrics']) {
-    app.use(path, async (c, next) => {
-      // Rescan the backups only for API clients, which send an Authorization header. The dashboard's own charts call
-      // the API too, and must not trigger a scan.
-      if (c.req.header('Authorization') !== undefined) await scans.refresh()
-      await next()
-    })
-  }
 
   app.get('/api/v1/services', (c) => c.json(facts.services()))
   app.get('/api/v1/services/:name', (c) => {

@@ -10,6 +10,7 @@ import {withoutSession} from './access/sessions.js'
 import {addActions, type Pages} from './actions.js'
 import {addApi, type DataSources} from './api.js'
 import {FormKey} from './components/form.js'
+import {BackupScans} from './data/backup-scans.js'
 import {ClusterCache} from './data/cluster-cache.js'
 import {Facts} from './data/facts.js'
 import {PageClock} from './data/page-clock.js'
@@ -23,6 +24,8 @@ import type {Site} from './site.js'
 
 const ICON =
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><rect width="16" height="16" rx="4" fill="#1f6f5c"/><path d="M4 12V7l4-3.5L12 7v5z" fill="#fff"/></svg>'
+/** How long requests wait for a scan. A page needs less time, because it refreshes itself when the scan changes a status. */
+const SCAN_WAIT_MS = {page: 200, api: 2000}
 const NOT_FOUND = failure('not-found', 'this page does not exist')
 const INTERNAL_ERROR = failure('unexpected', 'the dashboard had an internal error', {
   hint: 'To see the error: homelab autopilot logs',
@@ -76,6 +79,18 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   app.get('/assets/script.js', (c) => c.body(assets.script, 200, {'Content-Type': 'text/javascript'}))
   app.get('/assets/icon.svg', (c) => c.body(ICON, 200, {'Content-Type': 'image/svg+xml'}))
   app.get('/assets/style.css', (c) => c.body(assets.style, 200, {'Content-Type': 'text/css'}))
+
+  app.use(async (_, next) => {
+    await site.reloadSettings?.()
+    await next()
+  })
+  const scans = new BackupScans(autopilot, site.onError)
+  for (const path of ['/', '/backups', '/services/:name', '/api/v1/services/*', '/metrics']) {
+    app.use(path, async (c, next) => {
+      await scans.refresh(isPage(c) ? SCAN_WAIT_MS.page : SCAN_WAIT_MS.api)
+      await next()
+    })
+  }
 
   addPages(app, autopilot, pages, sources)
   addActions(app, autopilot, pages)

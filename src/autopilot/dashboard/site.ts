@@ -9,6 +9,8 @@ export interface Site {
   readonly start: (kind: string, services: readonly string[]) => Result<string, Failure>
   /** The actions that users can run on a service, by the last segment of their URL. */
   readonly actions: Readonly<Record<string, Action>>
+  /** Applies any change to the config file that was saved before the call. Absent if the settings never change. */
+  readonly reloadSettings?: () => Promise<void>
   /** Receives internal errors. The dashboard never shows their details to users. */
   readonly onError: (error: Error) => void
   /** Script and style sheet for the browser. */

@@ -1,5 +1,5 @@
 import type {Autopilot} from '../autopilot.js'
-import {canAcknowledge} from '../catalog/findings.js'
+import {canAcknowledge, isDataLoss} from '../catalog/findings.js'
 import type {Finding, FindingKind} from '../catalog/records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
 import {outageBehind} from '../runs/outages.js'
@@ -31,9 +31,6 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'source-warning': () => 'backup finished with a warning',
 }
 
-/** Notices that may mean lost data. Their alerts are critical, although the backup itself succeeded. */
-const DATA_LOSS: ReadonlySet<FindingKind> = new Set(['files-corrupted', 'files-lost', 'rows-lost'])
-
 /**
  * Builds the alert for a backup problem. It suggests the command that fixes the problem, or else the command to
  * acknowledge it.
@@ -42,13 +39,12 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   const {destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
   const {explanations, step} = splitAdvice(finding.nextStep)
-  const lines = [
-    message,
-    ...explanations,
-    ...(holds.length > 0 ? ['The last backup before this change is held (kept from deletion).'] : []),
-  ]
+  const lines = [message, ...explanations]
+  // The body states only facts, because the outbox appends the start time and then the next step.
+  if (holds.length > 0) lines.push(`Finding ${id} keeps the last backup before this change from deletion.`)
+  else if (step !== undefined && canAcknowledge(finding))
+    lines.push(`Finding ${id} stays open until it is fixed or acknowledged.`)
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
-  if (step !== undefined && canAcknowledge(finding)) lines.push(`${purpose}, acknowledge finding ${id}.`)
   const fallback = canAcknowledge(finding)
     ? nextStep(purpose, 'autopilot', 'ack', id)
     : nextStep('To see more', 'autopilot', 'status')
@@ -74,7 +70,7 @@ function eventOf({kind, severity}: Finding): ProblemEvent {
 function severityOf({destination, kind, severity}: Finding): Severity {
   // An overdue copy is only a warning, because the primary destination still has a recent backup.
   if (kind === 'backup-too-old' && destination !== undefined) return 'warning'
-  return severity === 'problem' || DATA_LOSS.has(kind) ? 'critical' : 'warning'
+  return severity === 'problem' || isDataLoss({kind}) ? 'critical' : 'warning'
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */

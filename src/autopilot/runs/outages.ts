@@ -1,7 +1,9 @@
+import {failure, type FailureKind} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../channels/alert.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'
+import {isUnreachableFailure} from '../settings/run.js'
 import type {Step} from '../state/state.js'
 
 /**
@@ -23,13 +25,15 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the name of the outage that caused a run step to fail, such as `node pve2`. The outage is taken from the
- * step's own error, or from the health checks of its service and storage. A failed verification is never blamed on an
- * outage.
+ * Returns the name of the outage that explains why a run step failed, such as `node pve2`. Either the step reports the outage, or the
+ * health checks have found that the outage affects the step's service or storage. An outage explains only a step that could not reach
+ * something or has an unknown outcome, and never a failure such as a full disk.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
-  if (step === undefined || step.outcome === 'ok' || step.result?.['kind'] === 'check-failed') return undefined
-  const {storage} = step.result ?? {}
+  if (step === undefined || step.outcome === 'ok') return undefined
+  const {kind, storage} = step.result ?? {}
+  const isUnreachable = isUnreachableFailure(failure(kind as FailureKind, '', {details: step.result ?? {}}))
+  if (step.outcome === 'failed' && !isUnreachable) return reportedOutage(step)?.name
   const needed = [step.service, ...(typeof storage === 'string' ? [monitored('storage', storage).name] : [])]
   const results = health.last()
   return reportedOutage(step)?.name ?? needed.map((name) => results.get(name)?.cause?.name).find(Boolean)

@@ -2,7 +2,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 
 /** Matches a suggested `homelab autopilot` command in a message, from the colon to the end of the sentence or line. */
 const SUGGESTED =
-  /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
+  /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|estimate|notify|restore-test|resume|rollback|runs|status|validate)\b.*?(?=[.;,](?: |$)|$)/gm
 
 /**
  * Adds `--local` to the commands that a message suggests. They then run on this machine, instead of being forwarded to

@@ -12,11 +12,9 @@ import {
 } from '../../autopilot/cli/serve.js'
 import {dashboardLines} from '../../autopilot/cli/access/login-link.js'
 import {defined} from '../../domain/defined.js'
-import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
+import {SettingsWatch, type Reader} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
-import type {KnownGuest} from '../../autopilot/settings/known-guest.js'
-import type {AutopilotSettings} from '../../autopilot/settings/settings.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
@@ -55,10 +53,10 @@ export default class AutopilotServe extends CredentialCommand {
     const {daemons} = autopilot.state
     this.unwrap(daemons.register(autopilot.settings.file))
     this.onClose(() => daemons.unregister())
-    const reader = {
-      load: (guests?: readonly KnownGuest[]) => this.load({...(guests && {guests}), onUnapproved() {}}),
+    const reader: Reader = {
+      load: (guests) => this.load({...(guests && {guests}), onUnapproved() {}}),
       // Ignore a changed `state_dir` until the daemon restarts.
-      open: ({stateDir: _, ...settings}: AutopilotSettings) =>
+      open: ({stateDir: _, ...settings}) =>
         this.openWith({...settings, ...defined({stateDir: autopilot.settings.stateDir})}, 'create'),
     }
     const watch = new SettingsWatch(autopilot, reader, this.environment)
@@ -90,6 +88,7 @@ export default class AutopilotServe extends CredentialCommand {
             home: this.environment.home,
             fileWords: this.fileWords,
           }),
+          reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
           onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),
           assets: dashboardAssets(this.config.root),
           access: {credentials, hosts: allowedHosts(flags, autopilot.settings), isReadOnly: flags['read-only']},

@@ -186,6 +186,16 @@ describe('the daemon', () => {
     expect(ended.slice(1)).to.deep.equal(['backup done', 'update done', 'backup done'])
   })
 
+  it('a requested reload applies the settings without waiting for the next check, and switches the schedule', async () => {
+    const queued = [autopilotWith({backup: {schedule: '01:00'} as AutopilotSettings['backup']})]
+    const running = daemon({}, async () => queued.pop())
+    void running.run(stop.signal)
+    await Promise.all([running.reload(), running.reload()])
+    expect(done.filter((text) => text.startsWith('using'))).to.have.length(1)
+    await clock.tickAsync(4 * HOUR_MS)
+    expect(runs()).to.deep.equal(['backup 31T01:00'])
+  })
+
   it('the daemon sleeps although a schedule has no further occurrence', async () => {
     const read = sinon.spy(state, 'lastTime')
     void daemon({backup: {schedule: '2020-01-01'} as AutopilotSettings['backup']}).run(stop.signal)

@@ -130,6 +130,12 @@ describe('findings in the dashboard', () => {
       .and.contain('/srv/&lt;b&gt; lost 12 of 20 files')
   })
 
+  it('the next steps of a finding name a config file that is not at a default path', async () => {
+    Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
+    autopilot.catalog.saveFinding({...NOTICE, nextStep: 'For details: homelab autopilot estimate'})
+    expect(await get('/')).to.contain('homelab autopilot estimate --file /etc/lab.yaml')
+  })
+
   it('the overview shows a notice about a destination once for all services', async () => {
     autopilot.catalog.saveFinding({...NOTICE, service: '', destination: 'usb', message: 'same disk', holds: []})
     expect((await get('/')).match(/same disk/g)).to.have.length(1)
@@ -139,7 +145,9 @@ describe('findings in the dashboard', () => {
   it('the service page lists each finding once with its next steps, problems first', async () => {
     for (const finding of [NOTICE, PROBLEM]) autopilot.catalog.saveFinding(finding)
     const page = await get('/services/db')
-    expect(page).to.match(/Include the disk.*problem bbb222.*Restore the files.*notice aaa111/s)
+    expect(page).to.match(
+      /Include the disk.*problem · finding bbb222.*Restore the files.*possible data loss · finding aaa111/s,
+    )
     expect(page.match(/scsi1 was excluded/g)).to.have.length(1)
     expect(await get('/services/git')).not.to.contain('Findings')
   })

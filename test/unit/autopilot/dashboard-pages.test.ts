@@ -52,8 +52,11 @@ describe('pages of the dashboard', () => {
   let autopilot: StubAutopilot
   let app: Hono
   let scan: sinon.SinonStub
+  /** The settings in the config file, which the dashboard loads with its next request. */
+  let saved: AutopilotSettings
 
   function start(settings = SETTINGS): void {
+    saved = settings
     const nodes = ['pve1', 'pve2'].map((node) => ({node, status: 'online'}))
     const storages = [{storage: 'nas', node: 'pve1', shared: true, totalBytes: 4 * GIB, usedBytes: GIB, daysLeft: 40}]
     const health = new HealthRecords(database)
@@ -64,6 +67,7 @@ describe('pages of the dashboard', () => {
     app = dashboard(autopilot, {
       start: () => expect.fail('no run is started'),
       actions: actionsOf(autopilot, {fileWords: ''} as never),
+      reloadSettings: async () => void Object.assign(autopilot.installation, {settings: saved}),
       onError: (error) => expect.fail(error.stack),
       assets: {script: '', style: ''},
       access: {credentials: new MemoryCredentials(TOKEN), hosts: ['127.0.0.1']},
@@ -190,11 +194,66 @@ describe('pages of the dashboard', () => {
       .and.not.include('danger Stop')
   })
 
-  it('pages never scan a destination, but API requests do', async () => {
-    for (const path of ['/', '/backups', '/services/db']) await get(path)
-    expect(scan.callCount).to.equal(0)
-    await get('/api/v1/services')
-    expect(scan.callCount).to.equal(1)
+  it('pages start one scan of the primary destination, and do not wait for a slow destination', async () => {
+    scan.restore()
+    const batchScans = sinon.stub(autopilot.catalog, 'batchScans').returns(new Promise(() => {}))
+    await get('/')
+    expect(batchScans.callCount).to.equal(1)
+    ;(autopilot.timing as FakeClock).advance(HOUR_MS)
+    for (const path of ['/backups', '/services/db', '/api/v1/services']) await get(path)
+    expect(batchScans.callCount).to.equal(1)
+  })
+
+  it('a request sees a service that was just added to the config file', async () => {
+    saved = {...SETTINGS, services: [...SETTINGS.services, {...SETTINGS.services[0]!, name: 'new'}]}
+    expect(await get('/services/new')).to.contain('new')
+  })
+
+  it('the overview is not green while the config file is unusable', async () => {
+    store(NOW - 9 * HOUR_MS)
+    autopilot.fileProblem = 'line 3 is invalid'
+    expect(await get('/')).to.match(/Your infrastructure needs attention.*line 3 is invalid/)
+  })
+
+  it('the overview does not count a deleted guest as backed up', async () => {
+    store(NOW - 9 * HOUR_MS)
+    start({
+      ...SETTINGS,
+      services: [...SETTINGS.services, {...SETTINGS.services[0]!, name: 'old', backup: false, isGone: true}],
+    })
+    expect(await get('/')).to.contain('2 of 3 services are backed up')
+  })
+
+  it('the backups page computes what would survive again after the settings or the backups change', async () => {
+    const scenarios = Survival.prototype.scenarios as sinon.SinonStub
+    scenarios.resolves([{lost: 'pve2', survivors: []}])
+    const changes = [
+      () => store(NOW - HOUR_MS),
+      () => store(NOW - HOUR_MS, {kind: 'missing', at: NOW}),
+      () => (saved = {...SETTINGS}),
+    ]
+    for (const change of changes) {
+      while (!(await get('/backups')).includes('No service is affected')) await new Promise(setImmediate)
+      change()
+      expect(await get('/backups')).not.to.contain('No service is affected')
+    }
+  })
+
+  it('the forecast is never below the present use', async () => {
+    store(NOW - 9 * HOUR_MS)
+    const receipt = {id: 'tiny', run: 'tiny', time: NOW - HOUR_MS, sizeBytes: 5}
+    for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service)))
+      autopilot.catalog.save(target, {receipt, observations: []})
+    await get('/backups')
+    await new Promise(setImmediate)
+    expect(await get('/backups')).to.contain('Uses about 2 GiB. Forecast: up to 2 GiB')
+  })
+
+  it('the calendar and the primary destination are not green after a failed restore test', async () => {
+    store(NOW - 9 * HOUR_MS)
+    recordRun('restore-test', NOW - HOUR_MS, 'failed')
+    expect(backupCalendar(autopilot).rows.map(({states}) => states.at(-1))).to.deep.equal(['problem', 'verified'])
+    expect(await get('/backups')).to.contain('1 of 2 services up to date')
   })
 
   it('the backups page shows the storage use and the forecast of each destination', async () => {
@@ -203,7 +262,7 @@ describe('pages of the dashboard', () => {
     await new Promise(setImmediate)
     expect(await get('/backups'))
       .to.contain('nas: 25% of 4 GiB, full in 40 days')
-      .and.match(/Uses about 2 GiB\. Forecast: \d/)
+      .and.match(/Uses about 2 GiB\. Forecast: up to \d/)
   })
 
   it('the backups page does not show an outdated survival result while it computes a new one', async () => {

@@ -10,10 +10,11 @@ export function quoted(text: string): string {
   return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
 }
 
-/** Returns the command that restores the given backup without overwriting anything. */
+/** Returns the command that restores the held backup to a new folder or guest, without overwriting anything. */
 export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
-  return `homelab autopilot backup restore ${service} --before ${nextSecond}${isGuest ? '' : ' --to DIR'}`
+  const target = isGuest ? '' : ` --to ./${service}-${nextSecond.split('T')[0]}`
+  return `homelab autopilot backup restore ${service} --before ${nextSecond}${target}`
 }
 
 /**

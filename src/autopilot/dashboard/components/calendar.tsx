@@ -5,6 +5,7 @@ const LABELS: Readonly<Record<DayState, string>> = {
   verified: 'verified',
   held: 'held',
   unverified: 'not verified',
+  problem: 'problem',
   missing: 'missing',
   damaged: 'damaged',
   expired: 'expired',

@@ -60,6 +60,8 @@ function FolderUsage({
 }: Pick<DestinationsProps, 'forecasts'> & {readonly destination: DestinationSummary}) {
   if (forecasts === undefined) return <Pending>Computing the forecast…</Pending>
   const {neededBytes, space} = forecasts.find(({destination}) => destination === name) ?? {}
+  // The forecast extrapolates from the newest backups. Held backups and backups of deleted data can already take more space.
+  const peakBytes = neededBytes === undefined ? undefined : Math.max(neededBytes, usedBytes)
   const missingBytes = space?.missingBytes
   return (
     <>
@@ -69,8 +71,8 @@ function FolderUsage({
       <p class="detail">
         Uses about {formatSize(usedBytes)}
         {space !== undefined && ` of the available ${formatSize(space.availableBytes)}`}.
-        {neededBytes !== undefined &&
-          ` Forecast: ${formatSize(neededBytes)} once the retention policy keeps its full number of backups.`}
+        {peakBytes !== undefined &&
+          ` Forecast: up to ${formatSize(peakBytes)} once the retention policy keeps its full number of backups.`}
       </p>
       {missingBytes !== undefined && <State tone="warn">Needs {formatSize(missingBytes)} more space</State>}
     </>

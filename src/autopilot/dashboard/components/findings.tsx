@@ -1,4 +1,4 @@
-import {canAcknowledge} from '../../catalog/findings.js'
+import {canAcknowledge, isDataLoss} from '../../catalog/findings.js'
 import type {FindingStatus} from '../../catalog/status.js'
 import {leftOutText} from '../../settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
@@ -74,7 +74,7 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
   const {clock, finding, hasFiles, isOverview, isPrimary, isShared, service} = props
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
-  const tone = severity === 'problem' ? 'bad' : 'warn'
+  const tone = severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
   // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
   const steps = canAct() ? nextSteps.slice(0, 1) : nextSteps
   const subject = isShared ? destination : service.name
@@ -113,7 +113,8 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
           <a href={actionUrl(service.name, 'acknowledge', {finding: id})}>Acknowledge</a>
         )}
         <small>
-          {severity} {id} · opened <Ago at={openedAt} clock={clock} />
+          {isDataLoss(finding) ? 'possible data loss' : severity} · finding {id} · opened{' '}
+          <Ago at={openedAt} clock={clock} />
         </small>
       </p>
     </li>

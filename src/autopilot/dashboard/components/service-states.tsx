@@ -1,5 +1,5 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import {backupVerdict, needsAttention, type CopyStatus} from '../../catalog/status.js'
+import {backupVerdict, copyVerdict, needsAttention, type CopyStatus} from '../../catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
@@ -62,15 +62,6 @@ export function BackupState({clock, service}: StateProps) {
 
 export function CopyState({clock, copy, service}: StateProps & {readonly copy: CopyStatus}) {
   return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} clock={clock} />
-}
-
-/**
- * Returns the status to show for a backup copy. Even an intact copy is shown as `problem` while its destination has an
- * unresolved problem.
- */
-export function copyVerdict({findings = []}: ServiceRow, {place, state}: CopyStatus): string {
-  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
-  return state === 'ok' && hasProblem ? 'problem' : state
 }
 
 interface VerdictProps {

@@ -5,7 +5,8 @@ import type {Autopilot} from '../../autopilot.js'
 import type {Replica} from '../../catalog/records.js'
 import {heldReplicas} from '../../catalog/retention.js'
 import {GRACE_SECONDS} from '../../catalog/schedule.js'
-import {verdict} from '../../catalog/verdict.js'
+import {backupVerdict, serviceStatus} from '../../catalog/status.js'
+import {isUsable, verdict} from '../../catalog/verdict.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {primaryTarget} from '../../settings/target.js'
 import type {BackupAttempt} from '../../state/state.js'
@@ -14,7 +15,7 @@ import type {BackupAttempt} from '../../state/state.js'
  * The backup states that a day in the calendar can have. If several apply, the calendar shows the one that comes first
  * in this list.
  */
-const DAY_STATES = ['damaged', 'missing', 'held', 'verified', 'unverified', 'expired', 'none'] as const
+const DAY_STATES = ['damaged', 'missing', 'problem', 'held', 'verified', 'unverified', 'expired', 'none'] as const
 export type DayState = (typeof DAY_STATES)[number]
 
 const CALENDAR_DAYS = 30
@@ -84,16 +85,20 @@ function statesByDay(
   return new Map(layers.flatMap((layer) => [...groupByDay(layer, autopilot.settings.timeZone)]))
 }
 
-function storedStates({catalog, settings, timing}: Autopilot, service: ServiceSettings): DatedState[] {
+function storedStates({catalog, settings, state: records, timing}: Autopilot, service: ServiceSettings): DatedState[] {
   const replicas = catalog.replicas(primaryTarget(settings, service))
   const holds = catalog.openFindings(service.name).flatMap((finding) => finding.holds ?? [])
   const held = new Set(holds.flatMap((hold) => heldReplicas(replicas, hold)))
+  const [status] = serviceStatus({catalog, settings: {...settings, services: [service]}, state: records}, timing.now())
+  // Like `autopilot status`, attribute an open problem or a failed restore test to the newest usable backup.
+  const newest = replicas.find((replica) => isUsable(verdict(replica, timing.now())))
   const stateOf = (replica: Replica): DayState => {
     const {condition, state} = verdict(replica, timing.now())
     if (condition === 'missing') return 'missing'
     if (state === 'problem') return 'damaged'
-    if (held.has(replica)) return 'held'
-    return state === 'ok' ? 'verified' : 'unverified'
+    if (state !== 'ok') return 'unverified'
+    if (replica === newest && backupVerdict(status!) === 'problem') return 'problem'
+    return held.has(replica) ? 'held' : 'verified'
   }
 
   return replicas.map((replica) => ({time: replica.receipt.time, state: stateOf(replica)}))

@@ -3,6 +3,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
 import {ClusterWatch, type ClusterFacts} from '../../monitoring/cluster-health.js'
+import type {AutopilotSettings} from '../../settings/settings.js'
 import {isInCluster} from '../../settings/target.js'
 
 const MIN_INTERVAL_MS = 60_000
@@ -25,16 +26,25 @@ export interface ClusterSnapshot {
 export class ClusterCache {
   #request: {readonly at: number; readonly finished: Promise<void>} | undefined
   #snapshot: ClusterSnapshot = {}
+  /** The settings with which the cluster was read. New settings may name another cluster. */
+  #settings: AutopilotSettings | undefined
 
   constructor(private readonly autopilot: Autopilot) {}
 
   /** Returns the cached state of the cluster. If nothing is cached, waits up to `maxWaitMs` for the cluster. */
   async latest(maxWaitMs = MAX_WAIT_MS): Promise<ClusterSnapshot> {
-    const now = this.autopilot.timing.now()
+    const {settings, timing} = this.autopilot
+    const now = timing.now()
+    if (settings !== this.#settings) {
+      this.#settings = settings
+      this.#request = undefined
+      this.#snapshot = {}
+    }
+
     if (this.#snapshot.facts !== undefined && now - (this.#request?.at ?? now) >= MAX_AGE_MS) this.#snapshot = {}
     if (this.#request === undefined || now - this.#request.at >= MIN_INTERVAL_MS) {
       const read = Promise.resolve(this.autopilot.part(ClusterWatch).read(0))
-      this.#request = {at: now, finished: read.then((result) => this.#store(result, now))}
+      this.#request = {at: now, finished: read.then((result) => this.#store(result, now, settings))}
     }
 
     if (this.#snapshot.readAt === undefined) {
@@ -47,8 +57,9 @@ export class ClusterCache {
     return this.#snapshot
   }
 
-  #store(result: Result<ClusterFacts, Failure>, readAt: number): void {
-    const {guests, services} = this.autopilot.settings
+  #store(result: Result<ClusterFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
+    if (settings !== this.#settings) return
+    const {guests, services} = settings
     const needsCluster = guests !== undefined || services.some((service) => isInCluster(service))
     if (result.isOk()) this.#snapshot = {facts: result.value, readAt}
     else if (result.error.kind === 'config-invalid' && !needsCluster) this.#snapshot = {facts: NO_CLUSTER, readAt}

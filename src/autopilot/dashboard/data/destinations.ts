@@ -1,7 +1,7 @@
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Receipt} from '../../catalog/records.js'
-import {targetStatus} from '../../catalog/target-status.js'
+import {backupVerdict, copyVerdict, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
 import {assess} from '../../catalog/verdict.js'
 import {copyTargets, isInCluster, primaryTargets, type Target} from '../../settings/target.js'
 
@@ -14,7 +14,7 @@ export interface DestinationSummary {
   /** Set if the backups are in a local folder. The address of a remote repository is omitted, because it can contain a password. */
   readonly folder: string | undefined
   services: number
-  /** Number of services that have a recent, verified backup at this destination. */
+  /** Number of services that have a recent, verified backup and no open problem at this destination. */
   current: number
   backups: number
   /**
@@ -33,6 +33,7 @@ export interface DestinationSummary {
 export function destinationSummaries(autopilot: Autopilot): DestinationSummary[] {
   const {catalog, settings, timing} = autopilot
   const backedUp = settings.services.filter(({backup}) => backup)
+  const statuses = new Map(serviceStatus(autopilot, timing.now()).map((status) => [status.name, status]))
   const summaries = new Map<string, DestinationSummary>()
   for (const target of [...primaryTargets(settings), ...copyTargets(settings, backedUp)]) {
     const existing = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
@@ -46,7 +47,7 @@ export function destinationSummaries(autopilot: Autopilot): DestinationSummary[]
     summary.scanProblem ??= catalog.scan(target)?.failure?.message
     if (!target.service.backup) continue
     summary.services += 1
-    summary.current += Number(targetStatus(autopilot, target, timing.now()).state === 'ok')
+    summary.current += Number(verdictAt(target, statuses.get(target.service.name)!) === 'ok')
   }
 
   return [...summaries.values()]
@@ -62,6 +63,12 @@ export function offlineDestinations({catalog, settings}: Autopilot): Map<string,
   }
 
   return offline
+}
+
+function verdictAt({destination}: Target, status: ServiceStatus): string | undefined {
+  if (destination.isPrimary) return backupVerdict(status)
+  const copy = status.copies?.find(({place}) => place === destination.name)
+  return copy && copyVerdict(status, copy)
 }
 
 function emptySummary({destination, service}: Target, newest: Receipt | undefined): DestinationSummary {

@@ -255,8 +255,15 @@ export class Facts {
   }
 
   private health(): Map<string, Health> {
-    const {health, settings, timing} = this.autopilot
-    return currentHealth(health.last().values(), settings.monitoring, timing.now())
+    const {fileProblem, health, settings, timing} = this.autopilot
+    const now = timing.now()
+    const current = currentHealth(health.last().values(), settings.monitoring, now)
+    if (!fileProblem) return current
+    // `autopilot status` fails at once for an unusable config file, so do not wait until health checks confirm the problem.
+    const file = monitored('file', settings.file)
+    const recorded = current.get(file.name)
+    const since = recorded?.problem === undefined ? now : recorded.since
+    return current.set(file.name, {...file, state: 'down', problem: fileProblem, since, checkedAt: now, count: 0})
   }
 
   /** Returns the uptime of each monitored item in the last 30 days, as a fraction from 0 to 1. */

@@ -5,6 +5,7 @@ import {heldBackups} from '../../jobs/backups.js'
 import type {KnownGuest} from '../../settings/known-guest.js'
 import {serviceHost} from '../../settings/location.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
+import {withConfigFile} from '../../settings/suggested-commands.js'
 import {isInCluster, primaryTarget} from '../../settings/target.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
@@ -45,7 +46,7 @@ export function serviceViews<Row extends ServiceRow>(
   rows: readonly Row[],
   cluster: ClusterSnapshot,
 ): ServiceView<Row>[] {
-  const {catalog, settings, state} = autopilot
+  const {catalog, installation, settings, state} = autopilot
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests(settings.file)
   const mutes = state.messages.mutes()
@@ -59,6 +60,10 @@ export function serviceViews<Row extends ServiceRow>(
     const held = hasHolds ? heldBackups(autopilot, service) : []
     return {
       ...row,
+      findings: row.findings?.map((finding) => ({
+        ...finding,
+        nextSteps: finding.nextSteps.map((step) => withConfigFile(step, installation.customFile)),
+      })),
       node,
       isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
       clusterGuest,

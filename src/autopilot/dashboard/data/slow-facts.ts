@@ -1,19 +1,21 @@
 import type {Guest} from '../../../domain/guest.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../autopilot.js'
+import {verdict} from '../../catalog/verdict.js'
 import {StorageEstimates, type StorageEstimate} from '../../estimate/storage.js'
 import {forecastDestinations, type DestinationForecast} from '../../jobs/forecast.js'
 import {guestAddresses} from '../../monitoring/guest-addresses.js'
 import type {Scenario} from '../../recovery/survival.js'
 import type {ServiceSettings} from '../../settings/settings.js'
-import {BackgroundValue} from './background-value.js'
+import {targetsOf} from '../../settings/target.js'
+import {BackgroundValue, type BackgroundOptions} from './background-value.js'
 
 const MAX_AGE_MS = 5 * 60_000
 
 /** The dashboard data that is too slow to compute during a request. */
 export class SlowFacts {
   /**
-   * The storage space that each backup method would need. It is measured at most once a day, because that reads samples
+   * The storage space that each backup method would need. It is measured only daily and after the settings change, because that reads samples
    * of the data.
    */
   readonly estimate: BackgroundValue<StorageEstimate>
@@ -26,9 +28,10 @@ export class SlowFacts {
     private readonly autopilot: Autopilot,
     private readonly onError: (error: Error) => void,
   ) {
-    this.estimate = this.#cached(() => this.#measure(), DAY_MS)
-    this.forecasts = this.#cached(() => forecastDestinations(autopilot.fresh()))
-    this.survival = this.#cached(() => this.#scenarios())
+    const inputs = () => [autopilot.settings, this.#backupsVersion()]
+    this.estimate = this.#cached(() => this.#measure(), {maxAgeMs: DAY_MS})
+    this.forecasts = this.#cached(() => forecastDestinations(autopilot.fresh()), {inputs})
+    this.survival = this.#cached(() => this.#scenarios(), {inputs})
   }
 
   /** Returns the IP addresses of a guest, or undefined until the first lookup has finished. */
@@ -41,8 +44,23 @@ export class SlowFacts {
     return cached.latest()
   }
 
-  #cached<T>(compute: () => Promise<T>, maxAgeMs = MAX_AGE_MS): BackgroundValue<T> {
-    return new BackgroundValue(compute, {clock: this.autopilot.timing, maxAgeMs, onError: this.onError})
+  #cached<T>(compute: () => Promise<T>, options: Partial<BackgroundOptions> = {}): BackgroundValue<T> {
+    const {autopilot, onError} = this
+    const inputs = () => [autopilot.settings]
+    return new BackgroundValue(compute, {clock: autopilot.timing, maxAgeMs: MAX_AGE_MS, inputs, onError, ...options})
+  }
+
+  /** Returns a text that changes when a backup, a copy or a finding appears, disappears or changes its state. */
+  #backupsVersion(): string {
+    const {catalog, settings, timing} = this.autopilot
+    const targets = this.#backedUpServices().flatMap((service) => targetsOf(settings, service))
+    const replicas = targets.map((target) =>
+      catalog.replicas(target).map((replica) => {
+        const {condition, state} = verdict(replica, timing.now())
+        return [replica.receipt.id, condition, state]
+      }),
+    )
+    return JSON.stringify([replicas, catalog.openFindings().map(({id}) => id)])
   }
 
   #measure(): Promise<StorageEstimate> {

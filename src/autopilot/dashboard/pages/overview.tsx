@@ -1,5 +1,5 @@
 import {counted} from '../../../domain/text/lines.js'
-import {backupVerdict, needsAttention} from '../../catalog/status.js'
+import {backupVerdict, copyVerdict, hasBackups, needsAttention} from '../../catalog/status.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
 import type {TransferStatus} from '../../settings/transfer.js'
 import {FilterForm, filterServices, type Filter} from '../components/filter.js'
@@ -9,7 +9,6 @@ import {Ago, Icon, NextJobs, type Tone} from '../components/indicators.js'
 import {Infrastructure} from '../components/infrastructure.js'
 import {Page} from '../components/layout.js'
 import {RootCauses} from '../components/root-causes.js'
-import {copyVerdict} from '../components/service-states.js'
 import {ServiceTable, type ServiceTableProps} from '../components/service-table.js'
 import {TransferList} from '../components/transfers.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
@@ -41,7 +40,7 @@ export function OverviewPage(props: OverviewProps) {
       <p class="lead">
         {services.length === 0 ? (
           <>
-            To create a config file, run <code>homelab autopilot init</code>. The daemon loads it within a minute.
+            To create a config file, run <code>homelab autopilot init</code>. Then reload this page.
           </>
         ) : (
           protectionSummary(services)
@@ -88,7 +87,7 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
   const count = services.length
   const troubled = services.filter((service) => needsAttention(service) || service.problem !== undefined).length
   const unchecked = services.filter(({health}) => health === 'unknown').length
-  const backedUp = services.filter(({backup}) => backup !== 'off').length
+  const backedUp = services.filter((service) => hasBackups(service)).length
   const isDown =
     causes.some((cause) => cause.isDown) || services.some(({health, power}) => health === 'down' && power !== 'stopped')
   if (count === 0) return ['idle', 'The config file has no services']
@@ -107,7 +106,7 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
 
 /** Counts the services with a current backup, with current copies, and with a passed restore test. */
 function protectionSummary(services: readonly ServiceView[]): string {
-  const backedUp = services.filter(({backup}) => backup !== 'off' && backup !== 'gone')
+  const backedUp = services.filter((service) => hasBackups(service))
   if (backedUp.length === 0) return 'No service has backups enabled'
   const copies = backedUp.flatMap((service) => (service.copies ?? []).map((copy) => copyVerdict(service, copy)))
   const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
@@ -120,7 +119,7 @@ function protectionSummary(services: readonly ServiceView[]): string {
   ].join(' · ')
 }
 
-/** Shows the age of the data on the page. Pages use the daemon's regular scans instead of scanning destinations themselves. */
+/** Shows the age of the data on the page. */
 function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
   const checks = services.flatMap(({checkedAt}) => (checkedAt === undefined ? [] : Date.parse(checkedAt)))
   const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])

@@ -6,6 +6,7 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {json} from 'node:stream/consumers'
+import sinon from 'sinon'
 import {FINDING_KINDS} from '../../../../src/autopilot/catalog/records.js'
 import {healthStep, nextStep, splitAdvice, stateAlert} from '../../../../src/autopilot/channels/alert.js'
 import {CHANNELS} from '../../../../src/autopilot/channels/list.js'
@@ -13,6 +14,7 @@ import {weeklySummary} from '../../../../src/autopilot/daemon/summary.js'
 import {DaemonRuns} from '../../../../src/autopilot/daemon/runs.js'
 import {findingAlert} from '../../../../src/autopilot/jobs/finding-alerts.js'
 import {doctorAlert} from '../../../../src/autopilot/monitoring/doctor-monitor.js'
+import type {Health} from '../../../../src/autopilot/settings/health.js'
 import {monitored} from '../../../../src/autopilot/settings/monitored.js'
 import {updateFindings} from '../../../../src/domain/doctor/node-rules.js'
 import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
@@ -142,6 +144,51 @@ describe('alerts', () => {
     const [update, outage] = await lab.messages()
     expect([update?.severity, outage?.severity]).to.deep.equal(['info', 'critical'])
     expect(outage?.text).to.match(/\nTo see more: homelab autopilot status$/)
+  })
+
+  it('a mute without an end does not hide a deleted backup', async () => {
+    await lab.night()
+    lab.state.messages.mute('db', undefined)
+    lab.primary.replicas.length = 0
+    await lab.scan()
+    expect((await lab.messages()).map(({title}) => title)).to.include('db: backups were deleted')
+  })
+
+  it('muting a service named storage does not mute the storages of the cluster', async () => {
+    lab.state.messages.mute('storage', undefined)
+    const subject = monitored('storage', 'nas')
+    lab.outbox.queue({event: 'service_down', name: subject.name, body: 'offline', nextStep: healthStep(subject)})
+    expect(await lab.messages()).to.have.length(1)
+  })
+
+  it('a dead node does not hide a backup that fails for another reason', async () => {
+    const node = monitored('node', 'pve2')
+    sinon.stub(lab.autopilot.health, 'last').returns(new Map([['db', {cause: node} as Health]]))
+    lab.outbox.queue({event: 'node_down', name: node.name, body: 'offline', nextStep: healthStep(node)})
+    await lab.messages()
+    lab.source().failure = {kind: 'task-failed', message: 'the disk is full'}
+    await lab.backUp()
+    expect((await lab.alerts()).join()).to.contain('the disk is full')
+  })
+
+  it('a problem that is blamed on a dead node is reported after a day', async () => {
+    const node = monitored('node', 'pve2')
+    lab.outbox.queue({event: 'node_down', name: node.name, body: 'offline', nextStep: healthStep(node)})
+    const afterFailure = async (): Promise<string> => {
+      lab.outbox.queue({...backupFailed('db', 'no answer'), outage: node.name})
+      return (await lab.alerts()).join()
+    }
+    expect(await afterFailure()).not.to.contain('no answer')
+    lab.clock.advance(DAY_MS)
+    expect(await afterFailure()).to.contain('no answer')
+  })
+
+  it('the weekly summary does not count a copy whose destination has an open problem', async () => {
+    lab.addCopies()
+    await lab.nights(2)
+    lab.usb.replicas.shift()
+    await lab.scan()
+    expect(weeklySummary(lab.autopilot).body).to.contain('Copied to usb: 0 of 1 service.')
   })
 
   it('the weekly summary counts only intact backups and copies, and lists open problems', async () => {

@@ -27,9 +27,10 @@ export interface Download {
 }
 
 /**
- * How many bytes at the end of a download are held back until tar has succeeded. tar writes an end-of-archive marker
- * even when it fails, which would make a failed download look complete. This amount exceeds the padded marker and is
- * not a multiple of tar's 512-byte blocks, so a failed download always looks truncated.
+ * The number of bytes at the end of a download that are sent only after tar has succeeded. tar writes an end-of-archive
+ * marker even when it fails, so a failed download would otherwise look complete.
+ * The value is larger than that marker with its padding. It is not a multiple of 512, so the download breaks off in the
+ * middle of a tar block.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 

@@ -13,8 +13,8 @@ import type {Finding, Hold, Observation, Replica} from './records.js'
 export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
   readonly at: number
   /**
-   * When this backup disk was first scanned. If it has no backups yet, the deadline for the first backup counts from
-   * this time.
+   * When this backup disk was first seen. If it has no backups yet, the deadline for the first backup counts from this
+   * time.
    */
   readonly firstAt: number
   /** When the backups at the destination were last listed successfully. */
@@ -45,8 +45,8 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  */
 export class Catalog {
   /**
-   * Scan results that have not changed and are waiting to be written, by service and destination. Each entry includes
-   * the stored JSON that it will replace.
+   * Buffers the results of listing backups, by service and destination, if they have not changed since the last
+   * listing. They are written to the database together later. `recorded` is the JSON that is stored now.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -100,8 +100,8 @@ export class Catalog {
   }
 
   /**
-   * Batches the database writes of the scans that `work` performs. Changed results are written immediately. Unchanged
-   * results are written together at the end.
+   * Runs `work`, and combines the database writes that it causes by listing backups. A listing that has changed is
+   * saved immediately. Unchanged listings are saved together at the end.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
@@ -150,8 +150,8 @@ export class Catalog {
   }
 
   /**
-   * Like `replicas`, but yields the backups lazily, because computing the status of a service needs only the newest
-   * few.
+   * Yields a service's recorded backups at a destination, newest first. They are read lazily, because a status needs
+   * only the newest few.
    */
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
@@ -197,7 +197,9 @@ export class Catalog {
   }
 
   /**
-   * Records a backup in the catalog, under the disk that was last seen at its destination. `more` adds check results.
+   * Records a backup in the state database. If the destination's disks are rotated, it is assigned to the most recently
+   * seen disk.
+   * @param more additional check results to record
    */
   save(target: Target, replica: Replica, ...more: readonly Observation[]): void {
     const all = [...replica.observations, ...more].filter(({kind}) => kind !== 'scanned' && kind !== 'scan-failed')
@@ -270,7 +272,10 @@ export class Catalog {
     this.database.run('insert or replace into histories values (?, ?, ?)', this.file, service, JSON.stringify(history))
   }
 
-  /** Deletes a service's finding and history rows if they are not valid JSON. Returns true if any row was deleted. */
+  /**
+   * Deletes a service's recorded problems and backup history from the database if they are not valid JSON. Returns true
+   * if any row was deleted.
+   */
   dropUnreadable(service: string): boolean {
     const drop = (table: string, column: string): number =>
       this.database.run(
@@ -281,7 +286,10 @@ export class Catalog {
     return drop('findings', 'finding') + drop('histories', 'history') > 0
   }
 
-  /** Returns the backups of a service that every destination must keep. */
+  /**
+   * Returns the backups of a service that must not be pruned at any destination, because they may contain data that has
+   * since been lost.
+   */
   holds(service: string): Hold[] {
     const baselines = this.history(service)?.baselines ?? []
     return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...baselines]
@@ -318,8 +326,8 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 }
 
 /**
- * Returns the index of the oldest check result to keep for a backup. Older results are dropped only after a read that
- * verified the checksum, so that evidence of damage is not lost.
+ * Returns the index of the oldest check result to keep for a backup. All results are kept until the backup's checksum
+ * has been verified, so that evidence of damage is not lost.
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0

@@ -3,7 +3,8 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Finding, FindingDraft, FindingKind} from './records.js'
 
 /**
- * How long a notice keeps a backup from deletion. A finding with the severity `problem` keeps it without a time limit.
+ * How long a backup is kept from deletion after a notice about possible data loss. Reports with the severity `problem`
+ * keep it indefinitely.
  */
 const HOLD_MS = 90 * DAY_MS
 const REMINDER_MS = 7 * DAY_MS
@@ -11,16 +12,16 @@ const REMINDER_MS = 7 * DAY_MS
 /** The value of `Finding.service` for a problem that affects all services at a destination. */
 export const ALL_SERVICES = ''
 
-/** Selects the findings (reported problems and notices) that one check is responsible for opening and closing. */
+/** Identifies the reported backup problems that belong to one check. The check may open and close only these. */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** The kinds of problems that the check is responsible for. Default: all kinds. */
+  /** The kinds of backup problems that this check may open and close. Default: all kinds. */
   readonly kinds?: readonly FindingKind[]
 }
 
 export interface FindingChanges {
-  /** All findings that the check is responsible for and that still apply, including acknowledged ones. */
+  /** The open and acknowledged backup problems that this check still finds. */
   readonly current: readonly Finding[]
   readonly opened: readonly Finding[]
   readonly resolved: readonly Finding[]
@@ -55,9 +56,8 @@ export function reconcile(
 }
 
 /**
- * Returns when a finding stops keeping its backups from deletion, in ms since 1970. Undefined if it keeps none, or
- * keeps them indefinitely. The user always gets a week after the reminder alert, even if the machine was off or its
- * clock jumped.
+ * Returns when the backups kept for a reported problem may be deleted again, in ms since 1970. That is never earlier
+ * than a week after the reminder alert. Undefined if no backups are kept, or if they are kept indefinitely.
  */
 export function holdExpiry({holds = [], openedAt, remindedAt, severity}: Finding, now: number): number | undefined {
   if (severity === 'problem' || holds.length === 0) return undefined

@@ -43,8 +43,8 @@ export interface KeepOptions {
 }
 
 /**
- * Simulates future backups until retention keeps its maximum number of them. Returns the schedule positions of the
- * backups that are kept at that point.
+ * Predicts which backups will exist once the retention policy has reached its maximum number of backups. Returns their
+ * times, in schedule intervals since the first backup.
  */
 export function positionsAtFullRetention(
   times: readonly number[],
@@ -83,12 +83,12 @@ export function positionsAtFullRetention(
  */
 export type ChangeBasis = 'assumed' | 'backups' | 'times'
 
-/** The storage that a service needs, and how it changes from one backup to the next. */
+/** The space that a service's backups need, and how much it changes from one backup to the next. */
 export interface StorageNeed {
   /** Current size of the data. */
   readonly sizeBytes: number
   readonly changes: ChangeBasis
-  /** Position in the schedule of the newest backup that was measured. */
+  /** The time of the newest measured backup, in schedule intervals since the first backup. */
   readonly place: SchedulePosition
   readonly archiveBytes: number
   readonly archiveGrowth: number
@@ -96,7 +96,7 @@ export interface StorageNeed {
   readonly chunkBytes: number
   readonly chunkGrowth: number
   /**
-   * Returns the bytes of data that an older backup has and a newer one lacks.
+   * Returns how many bytes are deleted or overwritten between two backups.
    * @param distance number of schedule intervals between the two backups
    */
   replaced(distance: number): number
@@ -193,15 +193,15 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Subtract newly added data from the recently changed data, because new data does not replace anything in older
-    // backups.
+    // Count only data that was overwritten, so subtract the repository's growth from the size of the recently modified
+    // files.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
 
 /**
- * Estimates how much data is overwritten between two backups, assuming that the same share changes at random offsets in
- * each backup interval.
+ * Estimates how much data is overwritten between two backups. Assumes that a fixed fraction of the data, chosen at
+ * random, changes in each schedule interval.
  */
 export function replacedByShare(share: number, storedBytes: number): StorageNeed['replaced'] {
   return (distance) => storedBytes * (1 - (1 - share) ** distance)
@@ -215,8 +215,8 @@ export interface StorageUse {
 }
 
 /**
- * Returns the storage for the backups of a service, as archives and as deduplicated chunks.
- * @param times of the existing backups, in ms since 1970, oldest first. Without any, the first one is made `now`.
+ * Forecasts the space that a service's backups need, both as separate archives and with deduplication.
+ * @param times the times of the existing backups, in ms since 1970, oldest first. If empty, the forecast starts now.
  */
 export function storageUse(
   need: StorageNeed,
@@ -239,8 +239,8 @@ export function storageUse(
 }
 
 /**
- * Returns the storage that a set of backups takes.
- * @param kept positions of the backups in the schedule, oldest first
+ * Returns the disk space that a set of backups needs.
+ * @param kept the times of the backups, in schedule intervals since the first backup, oldest first
  */
 function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,

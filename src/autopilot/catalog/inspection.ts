@@ -18,8 +18,8 @@ export interface History extends FileHistory {
   /** `backup_paths` at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * A period for which the metadata of the backups has not been read, for example after the state database was lost.
-   * That metadata may contain reported problems that still need to be recovered.
+   * The time range of backups whose metadata has not been read yet, for example after the state database was lost.
+   * Problems that were reported in this period still have to be reloaded from that metadata.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
@@ -36,7 +36,9 @@ export interface InspectionInput {
     readonly warnings: readonly string[]
     /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
-    /** Paths whose contents differ from `previous`, if the file lists have no checksums. */
+    /**
+     * Paths whose contents have changed since the previous backup. Used if the file lists have no checksums to compare.
+     */
     readonly modified?: ReadonlySet<string>
   }
   /**
@@ -68,8 +70,8 @@ export interface Inspection {
   /** The disks, volumes, paths and databases in the backup, with their file counts and sizes. */
   readonly components: readonly Component[]
   /**
-   * All problems and notices that apply now. An entry with the same kind and subject as a recorded finding updates that
-   * finding. Any other entry opens a new finding. Recorded findings that are not in this list are resolved.
+   * All problems and notices that apply to the service now. They replace the recorded ones, which are matched by kind
+   * and subject. A recorded problem that is missing from this list counts as resolved.
    */
   readonly findings: readonly FindingDraft[]
   readonly history: History

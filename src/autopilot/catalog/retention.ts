@@ -39,8 +39,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Returns the backups at one destination that a hold (an exemption from retention) keeps. If the backup named by the
- * hold is missing or unusable there, the closest earlier usable backup is kept too.
+ * Returns a destination's copies of a backup that must be kept from deletion. If none of them is usable, the closest
+ * earlier usable backup is returned too.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

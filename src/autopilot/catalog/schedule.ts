@@ -33,7 +33,8 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A copy has the date of the original backup, so measure from the last backup that was due before the copy.
+  // A copy keeps the date of the original backup. So base the age limit on when that backup was due, not on when the
+  // copy was due.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
@@ -56,8 +57,8 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
 }
 
 /**
- * Returns the second most recent due time of a schedule. Using actual due times keeps a weekday-only backup from being
- * too old on Sunday.
+ * Returns the second most recent time at which a schedule was due. Unlike a fixed interval, this allows for gaps, such
+ * as weekends without backups.
  */
 function secondLastDue(schedule: string, timeZone: string, now: number): number {
   return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)

@@ -9,8 +9,8 @@ export const UNSIGNED = 'is not signed by this machine, so it may have been modi
 export interface Backup extends Receipt {
   readonly service: string
   /**
-   * `unverified`: the backup has not been read back yet, or an old version of homelab found it incomplete. `unknown`:
-   * nothing proves that the autopilot made the backup.
+   * The state of a backup. `unverified` means that it has not been read back yet, or that an old version of homelab
+   * found it incomplete. `unknown` means that nothing proves that the autopilot made it.
    */
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
@@ -57,8 +57,8 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
 }
 
 /**
- * Converts a listed backup of another machine, config file or guest to a `Backup` for display. Such backups are not in
- * the catalog.
+ * Prepares a backup for display if it belongs to another machine, config file or guest. Such backups are found by
+ * listing a destination, and are not recorded in the state database.
  */
 export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
   const backup = {...receipt, service, from}
@@ -103,8 +103,8 @@ export function isTrusted(backup: Backup): boolean {
 }
 
 /**
- * True if nothing proves that the autopilot made a backup. Damaged backups are checked too, so that a forger cannot
- * avoid this check by damaging the repository.
+ * True if there is no proof that the autopilot made this backup. This includes damaged backups, so that an attacker
+ * cannot disguise a forged backup as a merely damaged one.
  */
 export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true

@@ -4,7 +4,10 @@ import {isLost, type Location} from '../settings/location.js'
 /** The predicted outcome for one service if a location is lost. */
 export interface Survivor {
   readonly service: string
-  /** `ok`: the service or a recently seen backup survives. `unknown`: something could not be checked. */
+  /**
+   * The outcome of a disaster scenario. `ok` means that the service itself or a recently confirmed backup survives.
+   * `unknown` means that something could not be checked.
+   */
   readonly state: 'ok' | 'problem' | 'unknown'
   /**
    * Whether the service itself survives the disaster. False if any part of it is lost, and absent if its location is
@@ -38,7 +41,10 @@ export interface LocatedReplica {
 export interface Placement {
   readonly service: string
   readonly location: Location
-  /** `uncertain`: the service may also depend on things that `location` does not name. */
+  /**
+   * Whether the service still exists, and whether its location is fully known. With `uncertain`, it may also depend on
+   * machines or storages that `location` does not list.
+   */
   readonly presence: 'deleted' | 'known' | 'uncertain'
   readonly replicas: readonly LocatedReplica[]
 }

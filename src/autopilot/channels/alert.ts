@@ -10,8 +10,8 @@ interface AlertText {
   /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
   readonly body: string
   /**
-   * Overrides the event's problem category, so that the `service_recovered` event can resolve a problem of any
-   * category.
+   * The category of the problem that this alert is about. Default: the category of its event. Recovery alerts set this
+   * to say which kind of problem has ended.
    */
   readonly topic?: Topic
   /** A stable ID for a problem whose display name can change. By default, the name is the ID. */
@@ -30,8 +30,8 @@ export interface ProblemAlert extends AlertText {
    */
   readonly impact?: string
   /**
-   * The name of the item whose outage caused this problem, such as `node pve2`. This alert is postponed until that
-   * outage is over.
+   * The node or other dependency whose outage caused this problem, such as `node pve2`. The alert is postponed until
+   * that outage is over.
    */
   readonly outage?: string | undefined
 }
@@ -83,8 +83,8 @@ const SINGLE_COMMAND = new RegExp(String.raw`^: homelab(?: ${WORD})+(?=$|\n|\.(?
  * including pipes and loops. Never pass text from a server or guest, which could suggest a harmful command.
  */
 export function splitAdvice(advice: string): {readonly explanations: string[]; readonly step?: NextStep} {
-  // Use only the first command that the hint suggests. A later match could be part of a quoted name, and not a real
-  // suggestion.
+  // Extract only the first `homelab` command from the error hint. A later one could be part of a quoted file or guest
+  // name.
   const start = advice.indexOf(': homelab ')
   const [command] = (start === -1 ? null : SINGLE_COMMAND.exec(advice.slice(start))) ?? []
   if (command === undefined) return {explanations: explanationsIn(advice)}

@@ -31,7 +31,10 @@ export interface AlertRules {
   readonly cooldownMs: number
   /** Formats a time with its time zone. */
   timeText(time: number): string
-  /** The command to suggest in an alert if the stored problem has none, because an earlier version recorded it. */
+  /**
+   * The default command that an alert suggests as a fix. Needed for problems recorded by older homelab versions, which
+   * stored no command.
+   */
   readonly remedy: string
 }
 
@@ -51,8 +54,8 @@ const STABLE_FRACTION = 1 / 4
  */
 const REMINDER_COOLDOWNS = 4
 /**
- * A problem may be resolved before its alert can be delivered. It is still reported if it began no longer ago than
- * this, in ms.
+ * The maximum age, in ms, of a problem that is still reported even though it was resolved before its alert could be
+ * delivered.
  */
 const LATE_REPORT_MS = 3 * DAY_MS
 /** A backup that keeps failing for the same reason is reported again after this time. */

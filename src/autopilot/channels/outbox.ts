@@ -46,9 +46,8 @@ export class Outbox {
   }
 
   /**
-   * Records an alert. Call this in the same transaction that records the reason for the alert, so that a crash cannot
-   * lose it. One-time announcements are queued at once. For problems and recoveries, `dueMessage` decides when to send
-   * them.
+   * Records an alert. Call this in the transaction that records its cause, so that a crash cannot lose the alert.
+   * One-time announcements are queued immediately. Alerts about problems and recoveries are timed by `dueMessage`.
    */
   queue(alert: Alert): void {
     const {settings, state, timing} = this.autopilot

@@ -96,8 +96,8 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
     command.note(`held backup:   ${datedId(backup)}`)
     const question = `Restore the held backup ${backup.id}, from before the data changed, instead of the newest one?`
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
-    // With `--from`, select the older backup by its time instead of its ID, because a copy at another destination has a
-    // different ID.
+    // If `--from` names a destination, look up the backup there by its time, because its ID differs from one
+    // destination to the next.
     const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
     return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
   }

@@ -112,21 +112,23 @@ export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * Set by commands that continue with an in-memory database if the state database fails, because making a backup or
-   * restore matters more than recording it. The text explains the consequence to the user.
+   * If set, the command continues with an in-memory database when the state database fails, and shows this text as a
+   * warning. Making a backup or restore matters more than recording it.
    */
   protected readonly memoryFallbackNote: string | undefined = undefined
   /** True for long background work, which runs at low process priority. */
   protected readonly runsAtLowPriority: boolean = false
   /**
-   * Whether the command must fetch the cluster's current guest list before it starts. With `false`, the stored list is
-   * used. With `later`, the command can start without it, and fetches it again afterwards. For `quick`, see
-   * `AllGuests.refresh`.
+   * Controls whether the command fetches the cluster's guest list before it starts.
+   * `true`: fetch it.
+   * `false`: use the stored list.
+   * `later`: try to fetch it, but start even if that fails.
+   * `quick`: fetch it with fewer requests, but without detecting all renamed guests.
    */
   protected readonly needsGuests: boolean | 'later' | 'quick' = true
   /**
-   * True for commands that inspect or deploy the config file itself. If the user had to approve that file, these
-   * commands refuse to run when it has changed since.
+   * If true, the command refuses to run if the config file has changed since the user approved it with `homelab config
+   * trust`. Set by commands that inspect or deploy that file.
    */
   protected readonly needsCurrentFile: boolean = false
   readonly #databases = new Map<string, Database>()
@@ -415,9 +417,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * Pairs services with the destinations that receive their copies, for one destination or for all. Fails with
-   * `not-found` if a requested service or destination has no copies configured, because the command would otherwise
-   * silently do nothing.
+   * Returns each combination of a service and a destination that stores its copies. Fails with `not-found` if a
+   * requested service or destination has no copies configured.
    * @param isRead true if the command only reads copies; the copies of deleted guests are then included
    */
   protected async copies(
@@ -447,8 +448,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // Prefer a service whose only name is exactly the given one. Otherwise it could never be selected while some
-      // other service's guest has the same name.
+      // A name can match both a service and the guest of another service. Prefer the service if it has no other name,
+      // because the user could not select it otherwise.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -518,13 +519,13 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // If the backup run has already ended, the user interrupted the copying that follows it. So do not suggest resuming
-    // the backup run's ID.
+    // A backup run is followed by a separate copy run. If the interruption came after the backup run had ended, suggest
+    // `resume` without that run's ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
-    // If another process is working on the same run, its results are unknown here, so the full report would be
-    // incomplete.
+    // Skip the run's full report if another process is executing part of the same run, because its results would be
+    // missing.
     const isShared = results.some(
       (result) => !result.ok && result.error.kind === 'locked' && result.error.details?.['run'] === run,
     )
@@ -581,8 +582,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    * cluster.
    */
   async #connect(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
-    // Reuse the cluster connection that fetched the guest list, but only for the first call. The cluster may have
-    // changed by the time of later calls.
+    // On the first call, reuse the connection that was opened to fetch the guest list. Later calls reconnect, because
+    // the cluster may have changed since.
     const connected = this.#connected
     this.#connected = undefined
     return connected ?? this.#newConnection(settings)

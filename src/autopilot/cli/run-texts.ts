@@ -132,7 +132,7 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
     .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
 }
 
-/** Describes a rollback for use after a verb such as "roll back". An example is `dns to its state from …`. */
+/** Returns the text that follows "roll back" in a message, for example `dns to its state from DATE`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)

@@ -38,7 +38,7 @@ export interface RequestedWork extends Work {
 /** The daemon resumes an interrupted run only if the run is younger than this. */
 const MAX_RESUME_AGE_MS = 86_400_000
 /**
- * The daemon resumes an interrupted restore only within this time after the last attempt. Any later, the restore could
+ * Time limit for resuming an interrupted restore automatically, counted from its last attempt. A later restore could
  * overwrite changes that the user has made since.
  */
 const MAX_RESTORE_PAUSE_MS = 3_600_000
@@ -206,8 +206,8 @@ export class DaemonRuns {
   }
 
   /**
-   * Starts a job if its scheduled time has passed, even if the daemon was not running at that time. One transaction
-   * records both the time and the run, so that only one process starts the job.
+   * Starts a job if its scheduled time has passed, even if the daemon was down at that time. The start is recorded in a
+   * transaction, so that two processes cannot both start the job.
    */
   due({begin, name, schedule, windowMs}: Job): Work[] {
     const {settings, state, timing} = this.autopilot
@@ -243,16 +243,16 @@ export class DaemonRuns {
    */
   unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // At startup, resume unfinished jobs even if new jobs are blocked, because `autopilot deploy` restarts the daemon
-    // before it lifts the block.
+    // `autopilot deploy` blocks jobs and restarts the daemon before unblocking them. So ignore the block at startup, or
+    // unfinished jobs would not be resumed.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
     const open = state.runs(RECENT_RUNS).filter(({endedAt, file = settings.file, id, kind, startedAt}) => {
       if (endedAt !== undefined || file !== settings.file || active.has(id) || this.current.has(id)) return false
       const steps = state.steps(id)
-      // To decide whether a run is too old to resume, measure a restore from its last attempt, and any other run from
-      // its start.
+      // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
+      // from its start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
       const maxAgeMs =
         kind === 'restore' ? MAX_RESTORE_PAUSE_MS : kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS

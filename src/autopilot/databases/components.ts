@@ -11,8 +11,8 @@ import type {Outcome} from './outcome.js'
 const MAX_SQLITE_COMPONENTS = 20
 
 /**
- * Returns one entry per database for the list of a backup's contents. The entry of a database server is named after its
- * engine and path. That way, a later backup notices a lost database even if its directory still exists.
+ * Describes each database as a component of the backup. A database server is listed separately from its directory, so
+ * that a lost database is noticed even if the directory still exists.
  * @param isRequired true for an SQLite database that the user has named. Others may be deleted like any file.
  */
 export function databaseComponents(
@@ -36,8 +36,8 @@ export function databaseComponents(
 }
 
 /**
- * True for a database directory whose server was never seen running, such as an old copy. It is treated as an ordinary
- * folder, so its disappearance raises no alert.
+ * True for a database directory whose server was never seen running, such as an old copy of the data. Such a directory
+ * is backed up as ordinary files, and may be deleted without an alert.
  */
 function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
   const hasDumps = engineOf(database.engine)?.dumper !== undefined

@@ -8,8 +8,8 @@ import {titleOf} from './list.js'
 import {Shell} from './shell.js'
 
 /**
- * Shell script that prints the inode of every file that a process other than the autopilot has open. A process in a
- * container sees other paths, but the same inodes. A dead network mount would block the search forever.
+ * Shell script that prints the inodes of all files that other processes have open. It uses inodes because paths differ
+ * inside containers. The timeout guards against hanging network mounts.
  */
 const OPEN_FILES = String.raw`{
   timeout 20 find -L /proc/[0-9]*/fd -maxdepth 1 -printf '%D:%i %p\n'

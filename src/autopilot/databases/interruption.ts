@@ -38,7 +38,7 @@ export function interruptionOf(
   writers: readonly Writer[],
 ): Interruption | undefined {
   if (consistency === undefined) return undefined
-  // A container that someone else has paused must stay paused.
+  // If someone else has already paused a container, do not resume it afterwards.
   const running = writers.filter(({isPaused}) => !isPaused)
   if (running.length === 0) return unit === undefined ? undefined : {consistency, kind: 'unit', targets: [unit]}
   return {

@@ -1,8 +1,8 @@
 import type {Autopilot} from '../autopilot.js'
 
 /**
- * An unfinished backup counts as abandoned after this time. Until then, it may still be written by another machine that
- * backs up a service with the same name.
+ * An unfinished backup counts as abandoned once it is this old. A younger one may still be in progress on another
+ * machine.
  */
 const MAX_AGE_MS = 12 * 3_600_000
 

@@ -45,8 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Refuse to write if another configured destination has the same address. Comparing their backups would not
-      // reveal that while both are empty.
+      // Refuse to write if two configured destinations have the same address. This is normally detected from their
+      // identical backups, but a new destination has none yet.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

@@ -85,9 +85,9 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 }
 
 /**
- * After a recovery, blocks backups to a folder that has no marker file until the user runs `backup adopt`. On the old
- * machine, the folder was on a separate disk that may not be mounted yet, so backups could fill the system disk.
- * Returns true if the folder is blocked.
+ * After a disaster recovery, blocks backups to a folder whose disk may not be mounted yet, so that they cannot fill the
+ * system disk. The user lifts the block with `backup adopt`. A folder that has its marker file is not blocked. Returns
+ * true if the folder is blocked.
  */
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})
@@ -116,8 +116,8 @@ class FolderProbes {
 }
 
 /**
- * Records a disk ID as valid for a backup folder. The first ID is stored under the folder's path. The IDs of further
- * disks get their own keys.
+ * Records that the disk with this ID may be used for a backup folder. A folder can have several disks, which the user
+ * rotates.
  */
 function recordMarkerId(root: string, id: string, {state}: Autopilot): void {
   state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
@@ -164,7 +164,8 @@ function createMarker(folder: SharedFolder): string {
     folder.createText(MARKER, `${id}\n`)
     return id
   } catch (error) {
-    // Another process may have just created the marker file. Use its ID in that case.
+    // Another process may have just created the marker file that identifies this folder. If so, use the ID that it
+    // wrote.
     if (codeOf(error) === 'EEXIST') return folder.readText(MARKER, MAX_MARKER_BYTES).trim()
     throw error
   }

@@ -253,7 +253,7 @@ export class SharedFolder {
   }
 
   #at<T>(name: string, use: (entry: string) => T): T {
-    // After `close`, the descriptor's number may belong to another folder.
+    // Once a folder is closed, the system may reuse its file descriptor for another folder.
     if (this.#descriptor === undefined) throw new Error(`${this.path} is closed`)
     if (name === '' || name === '..' || name.includes('/'))
       throw new UnexpectedEntry(`${JSON.stringify(name)} is not a file name`)
@@ -306,8 +306,8 @@ export function codeOf(error: unknown): string | undefined {
  * cache.
  */
 async function dropCache(file: FileHandle): Promise<void> {
-  // Flush first, because the kernel evicts only pages that have been written out. Read-only filesystems may reject the
-  // flush.
+  // Flush the file before evicting it from the page cache, because the kernel keeps pages that are not on disk yet.
+  // Ignore errors, because read-only filesystems may reject the flush.
   await file.sync().catch(() => {})
   await new Promise((resolve) => {
     // The environment of this process may contain secrets.

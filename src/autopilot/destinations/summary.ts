@@ -53,8 +53,8 @@ const summarySchema = z.object({
 /** Parses the summary in a manifest or a snapshot tag. Returns an empty summary if the value is malformed. */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // A later version may store kinds of findings that this version does not know. Skip only those, so that the backups
-  // kept for the other findings stay protected from deletion.
+  // Skip reported problems of an unknown kind, which a newer version of homelab may have written. Keep the others,
+  // because they protect backups from deletion.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

@@ -17,7 +17,7 @@ export interface DraftChoices {
   readonly hosted?: readonly FoundService[]
   /** Folder on this machine for file backups. */
   readonly root?: string | undefined
-  /** Default: `restic`. */
+  /** The storage format for file backups. Default: `restic`. */
   readonly backend?: 'files' | 'restic'
   /** Guests that are not backed up. */
   readonly except?: readonly string[]

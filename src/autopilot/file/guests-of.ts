@@ -9,9 +9,8 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {RawCommon, RawService} from './schema.js'
 
 /**
- * Splits the cluster's guests into two groups when the config file has `guests: all`. `listed` has the guests with
- * their own entry in the config file, by service name. `unlisted` has all other guests that are not excluded, including
- * deleted ones.
+ * Splits the cluster's guests into those with their own entry in the config file (`listed`, by service name) and those
+ * that are only covered by the setting `guests: all` (`unlisted`). The second group includes deleted guests.
  */
 export function guestServices(
   known: readonly KnownGuest[],

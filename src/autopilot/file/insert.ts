@@ -142,7 +142,7 @@ function fillEmptyKey(text: string, {key, value}: Pair, lines: readonly string[]
   return insertLines(cleared, keyEnd, columnOf(text, keyStart) + 2, lines)
 }
 
-/** Inserts lines below the line that contains the character before `position`. */
+/** Inserts lines into a text, at the start of the first line that begins at or after the offset `position`. */
 function insertLines(text: string, position: number, column: number, lines: readonly string[]): string {
   const lineBreak = text.includes('\r\n') ? '\r\n' : '\n'
   const complete = text.endsWith('\n') ? text : text + lineBreak

@@ -45,8 +45,8 @@ const uniqueName = (noun: string) =>
   )
 
 /**
- * Defines a config key that is accepted but ignored, so that config files of other tools load. `settings-of.ts` warns
- * about it.
+ * Defines a config key that is accepted but ignored, for compatibility with the config files of other tools. Using the
+ * key causes a warning.
  */
 const ignored = <T extends z.ZodMiniType>(schema: T, reason: string) =>
   optional(schema, `This config key is accepted but ignored. ${reason}`)

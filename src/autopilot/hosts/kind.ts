@@ -16,8 +16,8 @@ export interface FoundService extends Found {
   readonly host?: string
   readonly consistency?: Consistency
   /**
-   * An entry that the config file needs besides the service itself, such as the service's ESXi host. All services of
-   * one host share this object.
+   * An additional config entry that the service needs, such as the entry for its ESXi host. All services on that host
+   * share the same object.
    */
   readonly declaration?: Declaration
   /**

@@ -106,8 +106,8 @@ export class AutopilotInventory extends Service {
       const added = draftOf(resources, backup.storage, listed).services.filter(({storage, vmid}) => {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
-        // With the setting `guests: all`, a guest needs its own config entry only if it is backed up to a different
-        // storage.
+        // The setting `guests: all` already covers every guest. Add an entry for a guest only if it needs a backup
+        // storage other than the default.
         return all === undefined || (storage !== undefined && !all.isLeftOut(guest))
       })
       const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))

@@ -148,8 +148,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // A run that was killed may already have stored its backup. Reuse that backup if its metadata lists its
-      // components, which shows that it was completed.
+      // If this run was killed and resumed, it may already have stored its backup. Reuse that backup if it is complete,
+      // which is the case if its metadata lists its contents.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
@@ -246,9 +246,9 @@ function makeBackup(
 }
 
 /**
- * Lists the existing backups first, so that the new backup is compared with the right previous one. If listing fails,
- * the backup still runs. If the primary destination is empty, for example on a new disk, the copy destinations are
- * listed too.
+ * Refreshes the list of existing backups before a new backup, so that the new one is compared with its true
+ * predecessor. If the primary destination is empty, for example on a new disk, also lists the copy destinations. Errors
+ * are ignored.
  */
 async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch})

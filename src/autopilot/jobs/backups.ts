@@ -38,8 +38,8 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 }
 
 /**
- * True if the newest usable backup at a destination is verified and was seen there recently. A disk that is
- * disconnected as planned also qualifies.
+ * True if the newest usable backup at a destination is verified, and was recently confirmed to still exist. A longer
+ * gap is allowed for a disk that is deliberately disconnected.
  */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
@@ -60,10 +60,10 @@ export function listBackups(autopilot: Autopilot, target: Target, options: ScanO
 }
 
 /**
- * Returns the requested backup, or the newest usable one, from the closest destination that has it. A further
- * destination is contacted only if it may have a newer or more trustworthy backup. Fails with `not-found`, or with the
- * failure of the first destination.
- * @param choice its `from` limits the search to the destination with that name
+ * Returns the requested backup, or the newest usable one, from the closest destination that has it. More distant
+ * destinations are contacted only if they may have a newer or more trustworthy backup. Fails with `not-found`, or with
+ * the failure of the first destination.
+ * @param choice set `from` to search only the destination with that name
  */
 export function chooseBackup(
   autopilot: Autopilot,

@@ -63,8 +63,8 @@ export function scopeOf({destination, service}: Target, kinds: readonly FindingK
 
 /**
  * Updates the reported problems of a service at one destination: damaged, deleted or outdated backups. Call it after
- * recording a check result. While a backup or copy is running, its age is not reported, because the run may fix that or
- * report the cause.
+ * recording a check result. Outdated backups are not reported while a job for the service is running, because it may be
+ * making a new one.
  */
 export function reviewTarget(autopilot: Autopilot, target: Target): void {
   review(autopilot, target, () => !autopilot.state.isRunning(target.name))
@@ -73,8 +73,8 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    // Do not report problems with the stored exports of the cluster's configuration. The services use the same
-    // destinations, so a failing disk is already reported for them.
+    // Do not alert about damaged or outdated backups of the cluster's configuration. They are on the same disks as the
+    // backups of the services, which already raise an alert if a disk fails.
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
@@ -92,8 +92,8 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
 }
 
 /**
- * Runs the checks that depend on time or on several destinations: outdated backups, expiry of backups kept after data
- * loss, and destinations that share a disk.
+ * Reports outdated backups and destinations that share a disk. Also handles the expiry of backups that were kept after
+ * a data loss.
  */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
@@ -218,8 +218,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
-  // If the backup is too old and its destination could not be listed, give that error as the cause. "Not checked
-  // recently" would not explain the age.
+  // If the destination cannot be listed, give that error as the reason why the backup is too old. It is more helpful
+  // than the status "not checked recently".
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
@@ -239,9 +239,9 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the destinations that seem to share a disk, judging by their recorded device numbers, and have not been
- * reported yet. They must be listed again to confirm that, because disks that are connected in turn can get the same
- * device number.
+ * Returns the destinations that have the same device number, and so may be on the same disk. Those that were already
+ * reported are left out. The caller must confirm the result by listing them again, because a removed disk's device
+ * number can be reused.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))

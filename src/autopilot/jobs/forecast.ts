@@ -42,8 +42,8 @@ export interface DestinationForecast {
    */
   readonly space?: {readonly folder: string; readonly availableBytes: number; readonly missingBytes?: number}
   /**
-   * The bytes that verification downloads in 30 days, now and with the maximum number of backups. Set only for a remote
-   * repository.
+   * The monthly download traffic for verifying backups, in bytes: now, and once the number of backups reaches the
+   * retention limit. Set only for a remote repository.
    */
   readonly download?: {readonly nowBytes?: number; readonly fullBytes?: number}
 }
@@ -83,8 +83,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Archive backups do not record how much data changed, so take that from their copies in a restic repository. Skip
-  // the first copy, in which all data was new.
+  // Archives do not record how much data changed between backups, but their copies in a restic repository do. Use those
+  // figures, except for the first copy, in which all data was new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -160,7 +160,8 @@ async function forecastDestination(
     return {...forecast, download: isKnown ? {nowBytes: monthly(sum.now), fullBytes: monthly(neededBytes)} : {}}
   }
 
-  // If the disk of a copy is not mounted, its folder is on another filesystem, whose free space is irrelevant.
+  // Measure free space only if the backup disk is mounted. Otherwise, the result would be for the filesystem that
+  // contains the mount point.
   const scans = targets.flatMap((target) => autopilot.catalog.scan(target) ?? [])
   const isConnected = scans.every(({failure}) => failure === undefined) && (isPrimary || scans.length > 0)
   const free = isConnected ? await freeSpace(folder) : undefined
@@ -170,10 +171,7 @@ async function forecastDestination(
   return {...forecast, space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}}
 }
 
-/**
- * Adapts a storage estimate to the schedule of a destination, which may differ from the backup schedule and have a
- * shorter history.
- */
+/** Adjusts a storage estimate for a destination that receives copies on its own schedule. */
 function rescheduled(
   need: StorageNeed,
   intervals: number,
@@ -231,9 +229,8 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
 }
 
 /**
- * Reports destinations that will be too small for all retained backups. A new warning is raised only after the first
- * backup of a service, so that a forecast near the limit does not alert repeatedly. Later runs can clear the warning. A
- * disk that is actually filling up is reported by monitoring.
+ * Warns about destinations that will be too small for all retained backups. To avoid repeated alerts, a warning is
+ * raised only after a service's first backup. Any later run can clear it.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')

@@ -75,8 +75,8 @@ export function inspectBackup(
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
     const modified = diff?.unwrapOr(undefined)
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
-    // If file contents cannot be compared with the previous backup, only sizes and modification times are. Warn,
-    // because that misses ransomware that preserves both.
+    // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
+    // can miss ransomware.
     if (diff?.isErr() === true)
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
     const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
@@ -96,9 +96,8 @@ export function inspectBackup(
 }
 
 /**
- * The fallback for when comparing a backup with earlier ones throws, so that a corrupt record cannot prevent the
- * backup. Existing findings stay open, and the previous backup is kept so that the comparison can be repeated next
- * time.
+ * Returns a fallback result for when the check for data loss crashes, so that the backup can still finish. Reported
+ * problems stay open. The previous backup is kept, so that the next run can repeat the check.
  */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
@@ -175,8 +174,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // Prefer a backup that was itself checked for data loss. If a run is killed, the hypervisor still finishes the
-  // backup, unchecked. Comparing with that one could hide a loss.
+  // Compare with the newest backup that was checked for data loss. An unchecked one, left by a killed run, may already
+  // lack the lost data.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

@@ -6,8 +6,8 @@ import type {Component} from '../settings/component.js'
 import {CLUSTER_EXPORT} from '../settings/target.js'
 
 /**
- * The name of the entry in a recovery bundle's metadata whose `identity` field lists the VMIDs of its guests, separated
- * by spaces.
+ * Name of the metadata entry that lists the guests in a recovery bundle. Its `identity` field holds their VMIDs,
+ * separated by spaces.
  */
 const GUESTS = 'guests'
 const REASON = 'lost-guests'
@@ -19,11 +19,10 @@ export function guestComponents({vmids}: BundleContent): Component[] {
 }
 
 /**
- * Fails with `refused` if many guests from the previous recovery bundle are missing from the cluster, as after a
- * disaster. A new bundle would omit them, so a later recovery would report success without restoring them. A few
- * deleted guests are tolerated.
- * @param isOwn false if this installation has never stored a bundle there, as after a partial recovery. No missing
- * guest is tolerated then.
+ * Fails with `refused` if many guests in the previous recovery bundle are now missing from the cluster, as after a
+ * disaster. Writing a new bundle would drop them, and a later recovery would silently skip them.
+ * @param isOwn true if this installation has stored a bundle at the destination before. If false, as after a partial
+ * recovery, even one missing guest is refused.
  */
 export function checkNoLostGuests(
   previous: Receipt | undefined,

@@ -123,8 +123,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   }
 
   /**
-   * Alerts about a failed copy only if it arrived damaged and that has not been reported yet. Other failures are
-   * retried silently until the newest copy is too old.
+   * Returns an alert if a backup copy is damaged and that has not been reported yet. Other copy failures are retried
+   * without an alert, until the newest copy becomes too old.
    */
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
@@ -203,8 +203,7 @@ export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[
 }
 
 /**
- * Fails with `not-supported` if a copy destination cannot store the primary destination's backups in any form in which
- * they can be read.
+ * Fails with `not-supported` if a copy destination does not support the format of the primary destination's backups.
  * @param original the backup to copy; by default, the next one
  */
 export function checkCopyable(
@@ -221,9 +220,8 @@ export function checkCopyable(
 }
 
 /**
- * Chooses the backup to copy: the newest usable one that the autopilot checked when making it, or else the newest
- * usable one. Unchecked backups are avoided because anyone with write access to a Proxmox storage could plant one, and
- * its copy would be signed as authentic.
+ * Chooses the backup to copy: the newest usable one, preferring those that the autopilot itself checked. An unchecked
+ * backup could have been planted on a Proxmox storage, and copying it would sign it as authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
@@ -259,7 +257,8 @@ function ensureCopy(
       catalog
         .replicas(target)
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
-    // Run the daily verification first, so that one run does not report a copy as present and then find it damaged.
+    // Run the daily verification before deciding that an existing copy is intact. Otherwise, the same run could skip
+    // the copy and later find it damaged.
     if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
       yield* scrubTarget(autopilot, target, destination)
     const present = ofBackup()

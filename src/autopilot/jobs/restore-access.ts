@@ -5,9 +5,9 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Reports guests whose newest backups could not be restored with the current credentials. The report is cleared once
- * they could. Never fails.
- * A deployed autopilot always checks its privileges. Other installations query the cluster only if a backup has
+ * Reports a problem if the current credentials are not sufficient to restore a guest's newest backup, and clears it
+ * once they are. Never fails.
+ * An autopilot in its own container always checks its privileges. Other installations check only if a backup has
  * settings that only root may restore.
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {

@@ -49,7 +49,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   protected readonly kind = 'restore'
 
   /**
-   * Checks a restore and describes it, without changing anything.
+   * Validates a restore request and returns its plan, without changing anything.
    * @param isNamed true if the user chose exactly this backup
    */
   preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean): Async<RestorePlan> {
@@ -84,7 +84,10 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     return this.unfinished(service).find((open) => isSame(open.order, order))?.run
   }
 
-  /** Records a restore and returns its run. If the same restore was interrupted before, returns that run instead. */
+  /**
+   * Creates a run for a restore and returns its ID. If an identical restore was interrupted, returns the ID of that run
+   * instead.
+   */
   order(service: ServiceSettings, order: RestoreJob): string {
     const {state} = this.autopilot
     return state.transaction(() => {
@@ -98,8 +101,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
       }
 
       const run = this.plan([service])
-      // If an interrupted restore of a different backup has stopped the guest, take over its record of whether the
-      // guest was running, so that it is started again afterwards.
+      // An earlier, interrupted restore may have stopped the guest. Use the running state that it recorded, so that
+      // this restore starts the guest again.
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}

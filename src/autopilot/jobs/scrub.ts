@@ -108,15 +108,15 @@ export function scrubTarget(
       yield* rereadWithinBudget(autopilot, target, receipts, read)
     }
 
-    // Damage in a repository may affect other backups too. List them again to record which.
+    // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     if (hasDamage) yield* scanTarget(autopilot, target)
     return ok()
   })
 }
 
 /**
- * Verifies older backups again, at the rate that the `read_back` setting allows. A backup can only be read as a whole,
- * so a larger one postpones the next verification for longer.
+ * Verifies older backups again, at the rate that the `read_back` setting allows. Each backup is read in full, and the
+ * pause before the next one is proportional to its size.
  */
 function rereadWithinBudget(
   {catalog, settings, state, timing}: Autopilot,
@@ -142,8 +142,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // If the next verification is due more than one full cycle from now, make it due now. That time must come from an
-    // earlier, lower `read_back` setting or from a wrong clock.
+    // If the next verification is scheduled implausibly far ahead, run it now. This happens after a clock error, or
+    // after the `read_back` setting was raised.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -174,7 +174,8 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // Backups made by another installation are not recorded, so their condition is judged by this read alone.
+    // The catalog has no history for a backup made by another installation, so use only the result of this
+    // verification.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined
@@ -213,7 +214,7 @@ export function verifyTarget(
     }
 
     if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
-    // Damage in a repository may affect other backups too. List them again to record which.
+    // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     await scanTarget(autopilot, target)
     const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
     return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})

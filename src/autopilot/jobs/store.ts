@@ -22,7 +22,7 @@ const MIN_FREE_SPACE_GAIN = 1.1
 
 /** The options of a run that stores backups or copies. */
 export interface StoreOptions extends RunOptions {
-  /** Lets all steps of the run share their listings of the destinations. */
+  /** A cache that lets all steps of the run reuse one list of each destination's backups. */
   readonly batch?: ScanBatch
 }
 

@@ -64,7 +64,7 @@ export class DoctorMonitor {
     if (due.length > 0) await this.run([...due, ...causes, 'permissions'])
   }
 
-  /** Runs `doctor` checks, and queues alerts for new and resolved findings. */
+  /** Runs the `homelab doctor` checks, and queues alerts for new and resolved problems. */
   async run(checks: readonly CheckName[] = CHECK_NAMES): Promise<void> {
     const {installation, state, timing} = this.autopilot
     // Skip the checks during a cluster upgrade, because mixed versions and maintenance mode are expected then.
@@ -96,7 +96,7 @@ export class DoctorMonitor {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
     const all = found.filter((finding) => !isMonitored(finding)).map((finding) => [idOf(finding), finding] as const)
-    // Findings are sorted by severity, so keeping the first finding for each ID keeps the most severe one.
+    // The problems are sorted by severity, so keeping the first one for each ID keeps the most severe one.
     const current = new Map(all.filter(([id], at) => all.findIndex(([other]) => other === id) === at))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({message}) => message === 'offline')?.subject
@@ -124,7 +124,7 @@ export class DoctorMonitor {
   }
 }
 
-/** The `doctor` checks that also report a problem when any node is offline. */
+/** The `homelab doctor` checks that fail as a side effect whenever a node is offline. */
 const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'quorum', 'replications'])
 
 /**
@@ -163,8 +163,8 @@ function isHidden(check: string, found: readonly Finding[]): boolean {
 }
 
 /**
- * True for `doctor` findings that need no alert: those that the health checks already report, and checks that could not
- * run.
+ * True for `homelab doctor` results that need no alert: problems that the health checks already report, and checks that
+ * could not run.
  */
 function isMonitored({check, message}: Finding): boolean {
   const isHealth = check === 'storages' || message === 'offline' || message.startsWith('no quorum')
@@ -172,8 +172,8 @@ function isMonitored({check, message}: Finding): boolean {
 }
 
 /**
- * The `doctor` checks that list all affected guests or nodes in one finding. The finding keeps its ID when that list
- * changes.
+ * The `homelab doctor` checks that report one problem for all affected guests or nodes together. The problem keeps its
+ * ID when the list of affected guests or nodes changes.
  */
 const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
 
@@ -205,7 +205,8 @@ function isAlreadyReported(name: string | undefined, subject: string, message: s
 }
 
 /**
- * Replaces the numbers in a message, so that a countdown such as "expires in 9 days" does not look like a new finding.
+ * Replaces the numbers in a message, so that a countdown such as "expires in 9 days" does not look like a new problem
+ * every day.
  */
 function withoutNumbers(message: string): string {
   return message.replaceAll(/\b\d+ (\w+)s\b/g, '$1').replaceAll(/\d+[dhms]?(?: \d+[dhms])*/g, '#')

@@ -62,7 +62,7 @@ export interface NodeUpgradeSettings {
 export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shutdowns'> {
   readonly node: string
   readonly updates: readonly AvailableUpdate[]
-  /** Running tasks, which have to end before the upgrade. */
+  /** The Proxmox tasks that are running and must finish before the upgrade. */
   readonly tasks: readonly string[]
 }
 

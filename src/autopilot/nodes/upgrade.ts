@@ -4,7 +4,7 @@ import type {ClusterMember} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {AvailableUpdate} from '../settings/update.js'
 
-/** Risks that the user accepts for an upgrade. */
+/** The risks that the user has agreed to take when upgrading a node. */
 export interface UpgradeRules {
   readonly allowQuorumLoss: boolean
   readonly withoutBackups: boolean

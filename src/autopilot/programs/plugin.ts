@@ -155,8 +155,8 @@ async function superviseTransfer(
   child.once('exit', (code) => {
     stall.clear()
     if (code !== 0) return stop()
-    // After the plugin exits, a process that keeps its output open may still be writing a disk. Wait briefly, then
-    // treat that as a failure.
+    // A plugin may exit while one of its child processes is still writing data. Wait briefly for that process, and fail
+    // if it keeps running.
     stopWaiting = startTimeout(LINGER_MS, () => {
       hasLeftWork = true
       stop()

@@ -35,8 +35,8 @@ export interface OpenPass extends Pass {
 }
 
 /**
- * The backup, copy or restore to which the calling code reports progress. It is kept in async context, because the code
- * that moves bytes is many layers below the job and is often shared by several services.
+ * The transfer (backup, copy or restore) that is currently running. Async context lets low-level code report progress
+ * without passing the transfer through every layer.
  */
 const current = new AsyncLocalStorage<Transfer>()
 
@@ -44,10 +44,11 @@ const current = new AsyncLocalStorage<Transfer>()
 export class Transfer {
   static #running = 0
   /**
-   * The active progress meters, oldest first. Each stage of a pipeline has its own, and they all count the same data.
+   * The transfer's active progress meters, oldest first. Each stage of a pipeline has one, so their byte counts
+   * overlap.
    */
   readonly passes = new Set<OpenPass>()
-  /** Total bytes that all passes have processed, used to detect stalls. */
+  /** Total bytes that all stages of the transfer have processed. If this stops growing, the transfer has stalled. */
   movedBytes = 0
   /** The action to display while no data moves, such as `loading databases`. */
   phase: string | undefined
@@ -104,7 +105,7 @@ export function metered(chunks: Chunks, description: Pass = {}): Chunks {
       for await (const chunk of chunks) {
         bytes += chunk.length
         yield chunk
-        // Update the meter after the yield, so that a chunk counts only once the consumer has processed it.
+        // Report progress after the yield, so that a chunk counts only once the consumer has processed it.
         meter.set(bytes)
       }
     } finally {

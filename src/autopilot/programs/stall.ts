@@ -34,7 +34,9 @@ export interface Usage {
 export class StallWatch {
   isStalled = false
   #checks = 0
-  /** When the program last made progress, counted in stall checks, and its I/O and CPU usage at that time. */
+  /**
+   * The number of the last stall check at which the program had made progress, and its I/O and CPU usage at that point.
+   */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
 
@@ -112,8 +114,8 @@ interface Counted {
 }
 
 /**
- * Counts a child process's output bytes for `pipedBytes`. Bun does not count them, so status lines would otherwise look
- * like progress.
+ * Counts the bytes that a child process prints, because Bun does not. Stall detection subtracts them from the process's
+ * I/O, so that printing status lines does not count as progress.
  */
 export function countOutput(pipe: Counted & Readable): void {
   // Unlike `on`, `prependListener` does not switch the stream to flowing mode.

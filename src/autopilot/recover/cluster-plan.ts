@@ -27,15 +27,15 @@ export interface ClusterRequest {
   /** The values of `--map`. */
   readonly map: readonly string[]
   /**
-   * SSH access to the nodes, used to check folders and devices and to restore settings that need root. Without it, such
-   * guests are not restored, or are restored without those settings.
+   * SSH access to the nodes, used to check folders and devices and to restore settings that need root. Without SSH, a
+   * guest that needs them is either skipped or restored without those settings.
    */
   readonly ssh?: NodeShell
 }
 
 /**
- * Plans how to restore the cluster's settings and guests. Changes nothing. Call it again after the plan's `before`
- * settings were applied, because only then can newly added network storages be checked.
+ * Plans how to restore the cluster's settings and guests. Changes nothing. Network storages can be checked only once
+ * they exist, so plan again after applying the settings in the plan's `before` list.
  * Fails with `usage` for a wrong `--map`, with `check-failed` for a malformed export, and like `readTarget`.
  */
 export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<ClusterPlan, Failure> {
@@ -49,8 +49,8 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // The new name in `--map` may also be a storage or bridge from the old cluster, because the recovery may recreate
-      // it.
+      // `--map OLD=NEW` also accepts the old cluster's storages and bridges as NEW, because the recovery may recreate
+      // them.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

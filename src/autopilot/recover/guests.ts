@@ -53,7 +53,8 @@ export function planWithGuests(
         continue
       }
 
-      // Also check that existing guests could be restored, because a recovery rehearsal pretends that they are gone.
+      // Check that a guest could be restored even if it still exists, because a recovery rehearsal assumes that all
+      // guests are lost.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
@@ -84,8 +85,8 @@ interface Placing {
 }
 
 /**
- * Plans a guest's restore again if the configuration in its backup differs from the one in the recovery bundle. That
- * can happen because the bundle describes only the newest backup. Fails with `refused` if the guest cannot be restored.
+ * Updates the plan for restoring a guest to match the configuration in the chosen backup. The original plan was based
+ * on the newest backup, which may differ. Fails with `refused` if the guest cannot be restored.
  * @param notes receives any new notes for the user
  */
 export function placeArchivedGuest(placing: Placing, savedConfig: string, notes: Note[]): Async<Recovery> {

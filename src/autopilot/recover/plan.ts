@@ -26,8 +26,8 @@ export interface Planning {
   readonly bundle: Bundle
   readonly request: RecoveryRequest
   /**
-   * Plans a rehearsal, as if all guests and files were lost. If the recovery bundle was read from a copy destination,
-   * the primary destination counts as lost too.
+   * True to plan a rehearsal, which assumes that all guests and files are lost. A rehearsal that starts from a copy
+   * destination assumes that the primary destination is lost too.
    */
   readonly isRehearsal?: boolean
   /**
@@ -112,7 +112,10 @@ function selectServices(
   return ok(stored.filter(({name}) => wanted.includes(name)))
 }
 
-/** Chooses the backup of a service, and adds a note to `manual` for anything that the backup lacks. */
+/**
+ * Chooses the backup from which to recover a service. If that backup lacks any data, adds a note for the user to
+ * `manual`.
+ */
 async function chooseFor(
   {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
   service: ServiceSettings,
@@ -185,8 +188,8 @@ function planGuest(
     guest,
     ...defined({backup: found.unwrapOr(undefined)}),
   } as const
-  // Continue an interrupted restore even if the guest with its VMID is not recognized, because a half-restored guest
-  // has no usable configuration yet.
+  // Resume an interrupted restore even if its VMID seems to belong to an unknown guest. A half-restored guest has no
+  // configuration by which to recognize it.
   const isInterrupted = restoreRun !== undefined && autopilot.state.step(restoreRun, name)?.outcome !== 'ok'
   if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) return {...planned, restoreRun}
   if (placed.state === 'exists' && request.before !== undefined) {
@@ -255,7 +258,7 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
-    // The backups of one run count as equally old.
+    // When sorting services by backup age, give all backups from the same run the same time.
     return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
   }
   const names = services

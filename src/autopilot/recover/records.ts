@@ -8,8 +8,8 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
 }
 
 /**
- * Returns the recorded recovery plan. If the guests were planned again after the storages and bridges were restored,
- * that newer result is merged in.
+ * Returns the saved plan of a recovery, including any changes to its guests that were made after restoring the storages
+ * and bridges.
  */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const plan = recordedPlan(state, run)!
@@ -50,8 +50,8 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
 }
 
 /**
- * If a service's files came back as part of its guest's backup, so that they needed no restore of their own, returns
- * the result of that recovery step.
+ * Returns the recovery result of a service whose files were restored as part of a guest's backup. Undefined for any
+ * other service.
  */
 export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * True if the last recovery that restored a service used the same `--before` time. A recovery with a different time may
- * have restored a backup forged by an intruder.
+ * True unless an earlier recovery restored the service with a different `--before` time. That recovery may have used a
+ * backup that was forged after the break-in.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)
@@ -68,8 +68,7 @@ export function hasSameCutoff(state: AutopilotState, service: string, {before}: 
 }
 
 /**
- * Returns the run ID of a restore of this service that an earlier recovery has completed, or has started and can
- * continue.
+ * Returns the run ID of the service's restore in an earlier recovery, if that restore is complete or can be resumed.
  */
 export function earlierRestore(state: AutopilotState, service: string): string | undefined {
   const steps = restoreSteps(state, service)

@@ -20,9 +20,10 @@ const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
 /**
- * Starts a guest that was running before, and waits for the health checks. Other services are started by their restore.
- * Fails with `refused` if the service or a dependency was not restored, or with the failure of the start or the health
- * checks.
+ * Starts a recovered guest if it was running before the disaster, and waits for the service's health checks. Services
+ * that are not guests were already started when they were restored.
+ * Fails with `refused` if the service or a dependency was not restored. Also fails if the start or the health checks
+ * fail.
  */
 export function startService(work: ServiceWork): Async<StepResult> {
   const {autopilot, planned, run, service} = work
@@ -50,7 +51,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
   const needed = new Set(dependsOn(settings, planned.name))
-  // System files are only restored to a folder, so no service needs them to start.
+  // Ignore dependencies that are a node's system files. Those are only restored to a separate folder, so no service
+  // needs them to start.
   const missing = plan.services.find(
     ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
   )
@@ -70,8 +72,8 @@ function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
 }
 
 /**
- * True if the recovery left an existing guest unchanged. If the guest's host was offline during planning, that is
- * recorded only in its restore step.
+ * True if the recovery left a guest unchanged because it already existed. The restore step's result is checked as well
+ * as the plan, because the guest's host may have been offline during planning.
  */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
   return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true
@@ -115,7 +117,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`)
-  // Give the health checks time to pass only after a restore. A guest that was left unchanged is not booting, so it is
+  // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
   // checked only once.
   const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})

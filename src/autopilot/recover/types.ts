@@ -30,7 +30,9 @@ export interface PlannedService {
    * one of those guests.
    */
   readonly isLate?: true
-  /** The restore that an earlier recovery has started or completed. It is continued instead of repeated. */
+  /**
+   * The run ID of this service's restore in an earlier recovery. That restore is resumed instead of starting a new one.
+   */
   readonly restoreRun?: string
 }
 
@@ -58,10 +60,10 @@ export interface StepResult {
   readonly message?: string
   readonly hint?: string
   readonly manual?: readonly Note[]
-  /** The guests and the mapping from the second planning pass, after the storages and bridges were restored. */
+  /** The updated plan for each guest, made after the cluster's storages and bridges were restored. */
   readonly guests?: readonly GuestPlan[]
   readonly mapping?: readonly NameMapping[]
-  /** The run that restores the service. It is recorded before that run changes anything. */
+  /** The ID of the run that restores the service. It is saved before the restore changes anything. */
   readonly restoreRun?: string
   /** Set if the guest already existed, so that the recovery does not restore or start it. */
   readonly isKept?: true

@@ -19,7 +19,10 @@ export interface Variables {
   readonly files?: Readonly<Record<string, string>>
 }
 
-/** The address and credentials that open a destination from another machine. Either `folder` or `repository` is set. */
+/**
+ * The address and credentials needed to access a destination from another machine. Either `folder` or `repository` is
+ * set.
+ */
 export interface Access extends Variables {
   readonly folder?: string
   readonly repository?: string
@@ -57,7 +60,10 @@ export function portableVariables(repository: string, login: Login): Variables {
   return remotes.areKnown ? {...portable, files: {...portable.files, RCLONE_CONFIG: remotes.ownConfig()}} : portable
 }
 
-/** Replaces each environment variable that names a small file with the contents of that file. */
+/**
+ * Splits environment variables into plain values and files. If a variable holds the path of a small file, the file's
+ * contents are returned instead of the path.
+ */
 function withFiles(login: Login): Variables {
   const entries = Object.entries(login).toSorted(([a], [b]) => a.localeCompare(b))
   const files = entries.flatMap(([name, value]) => {

@@ -41,8 +41,8 @@ export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefin
 }
 
 /**
- * Records that a recovery kit was printed. It replaces the record of any earlier kit for the same destination. A kit
- * printed without `--destination` also replaces the previous such kit.
+ * Records that a recovery kit was printed, replacing the record of any earlier kit for the same destination. All kits
+ * printed without `--destination` share one record.
  * @param keys the fingerprints of the encryption keys that can be recovered with the kit, by storage
  */
 export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonly<Record<string, string>> = {}): void {
@@ -67,8 +67,8 @@ export function sectionDigest(section: unknown): string {
 }
 
 /**
- * Returns the names of the destinations whose passwords cannot be recovered from any printed recovery kit. A kit that
- * opens one encrypted destination is enough, because the recovery bundle there contains all passwords.
+ * Returns the names of the encrypted destinations that no printed recovery kit can unlock. Unlocking one destination is
+ * enough, because it stores the passwords of all others.
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))

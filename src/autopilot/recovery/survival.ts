@@ -130,8 +130,8 @@ export class Survival {
   }
 
   /**
-   * Returns where the first backup of a service will be stored. Returns nothing if copy destinations are configured,
-   * because the backup will then be in more than one place.
+   * Returns the planned backup location of a service that has no backups yet. Returns nothing if copy destinations are
+   * configured, because no single location then holds all backups.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
@@ -170,8 +170,8 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // An encryption key that is in no recovery kit exists only on the nodes. Every node has it, so losing one node
-      // loses the key only in a single-node cluster.
+      // If a storage's encryption key is not in a printed recovery kit, only the cluster's nodes have it. Losing one
+      // node then loses the key only if it is the only node.
       if (unprintedKeys(autopilot, storages).includes(storage))
         keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
     }

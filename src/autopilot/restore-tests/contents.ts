@@ -46,9 +46,8 @@ export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolde
 }
 
 /**
- * Returns the description of the Docker containers that is stored in a backup. Older backups have none, so the live
- * application is described instead: restored Compose files are untrusted and must not be read. Returns the reason if
- * that fails too.
+ * Returns the Docker container definitions stored in a backup. For an older backup without them, inspects the live
+ * containers instead, because Compose files from a backup are untrusted. If that fails too, returns the reason.
  */
 function applicationOf({autopilot: {programs}, service}: RunningTest, root: string): Async<ApplicationRecord | string> {
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {

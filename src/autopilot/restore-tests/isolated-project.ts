@@ -94,8 +94,8 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // Choose the container that provides the shared network namespace. It must keep running, so it cannot be a one-off
-  // job. Jobs that have to run before it get no network.
+  // All test containers share the network namespace of one of them. That container must keep running, so it cannot be a
+  // one-off job. Any jobs that it depends on run without a network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )

@@ -38,9 +38,8 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // If one mount lies inside another, writable one, a container could replace it with a symbolic link to the host,
-    // which Docker would follow at the next start. To prevent that, mount a hard-linked copy from a folder that no
-    // container can write to.
+    // A container with write access to a mount could replace a nested mount's folder with a symbolic link to the host.
+    // To prevent that escape, mount a hard-linked copy of the nested folder from a safe location.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -67,7 +66,7 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Skip a database directory if another mount of the same container covers its path.
+      // Do not mount a restored database directory where the container already has a more specific mount.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
     if (found.length === 0) warn(`${service.name} runs without ${source}, which is not in the backup`)
@@ -80,8 +79,8 @@ function isBetween(outer: string, middle: string, inner: string): boolean {
 }
 
 /**
- * True for a regular file or directory with no symbolic link in its path. Backups record resolved paths, so a valid
- * mount source never contains a link.
+ * True for a regular file or directory with no symbolic link in its path. Only such paths are safe to mount in a test
+ * container.
  */
 function isPlain(file: string): boolean {
   if (!fs.existsSync(file) || fs.realpathSync(file) !== file) return false

@@ -20,7 +20,7 @@ abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
     return undefined
   }
 
-  /** Dependencies are started before the services that need them, and stopped after them. */
+  /** Services are started after their dependencies, and stopped before them. */
   protected override executeRun(
     run: string,
     services: readonly ServiceSettings[],

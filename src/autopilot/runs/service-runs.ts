@@ -32,7 +32,9 @@ export interface RunResult<T> {
   readonly results: readonly TargetResult<T>[]
 }
 
-/** The alert for the result of a run step. The run adds the name of the service and, for a problem, the next step. */
+/**
+ * The alert to send when a job has finished for one service. The service's name and any suggested fix are added later.
+ */
 export type Notice =
   | {readonly event: GoodNewsEvent; readonly text: string}
   | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
@@ -80,8 +82,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // Earlier steps that never ran because another run held the lock are now given up. They have not been reported
-      // yet, so alert about them now.
+      // A new scheduled run replaces the steps that earlier runs missed. Steps that were missed because the service was
+      // locked have had no alert yet, so send one now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -145,8 +147,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   }
 
   /**
-   * Updates and records the results of steps that have succeeded.
-   * @param update returns undefined to keep a result
+   * Changes the recorded results of a run's successful steps.
+   * @param update returns the new result, or undefined to leave it unchanged
    */
   protected amend(
     run: string,
@@ -181,7 +183,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
         this.autopilot.part(Outbox).queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
       } else {
-        // Use the same text for every service, so that the notifications are merged into one.
+        // Use the same alert text for every service, so that their notifications are merged into one.
         const failed = failure('unreachable', String(message), {hint: [hint, next].filter(Boolean).join('\n')})
         for (const name of names) this.notifyMissed(run, name, failed)
       }
@@ -212,8 +214,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // If the step was started earlier, leave it open for `resume`. If another process is resuming the same run, let
-      // that process record the result.
+      // The step could not be started. Record that only if the step is new: a partly done step must stay resumable, and
+      // another process that is running the same run records its own result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -224,7 +226,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return ok(before.result as T)
     }
 
-    // A later run took over this step after this run was resumed.
+    // This step was marked as failed in the meantime, because a newer run has taken over its work.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
       return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))

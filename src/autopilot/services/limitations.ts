@@ -6,11 +6,14 @@ import {kindOf} from './list.js'
 
 export interface LimitationReport {
   readonly limitations: readonly (Limitation & {readonly service: string})[]
-  /** Warnings for limitations that affect no scheduled job. Services with the same limitation share one line. */
+  /**
+   * Warnings about features that a host lacks, but that no scheduled job needs. There is one warning per feature, even
+   * if it affects several services.
+   */
   readonly warnings: readonly string[]
   /**
-   * Limitations that would make a scheduled job fail (`not-supported`), and failures of hosts that could not be
-   * queried.
+   * The errors to report: hosts that lack a feature needed by a scheduled job (`not-supported`), and hosts that could
+   * not be queried.
    */
   readonly problems: readonly {readonly target: string; readonly ok: false; readonly error: Failure}[]
 }

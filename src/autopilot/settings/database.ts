@@ -66,6 +66,9 @@ export interface DatabasePlan {
   /** Why the running database cannot be backed up consistently. `remedy` says how to fix that. */
   readonly problem?: string
   readonly remedy?: string
-  /** Set if pausing or stopping the service (the `consistency` setting) would make the database's backup consistent. */
+  /**
+   * Set if the database can only be backed up safely while its service is paused or stopped, using the `consistency`
+   * setting.
+   */
   readonly needsConsistency?: true
 }

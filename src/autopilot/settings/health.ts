@@ -31,7 +31,7 @@ export interface Health extends Monitored {
 
 /** The result of one health check. */
 export interface Observation extends Monitored {
-  /** Event that is reported when the service goes down. */
+  /** The type of alert to send if this check finds that the service is down. */
   readonly event: ProblemEvent
   readonly dependsOn: readonly Monitored[]
   /**

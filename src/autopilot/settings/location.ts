@@ -10,7 +10,7 @@ export interface Location {
   readonly isElsewhere: boolean
 }
 
-/** Location name for the machine that runs the autopilot. `HOME` names the entire home site. */
+/** The location name of the machine that runs the autopilot. */
 export const THIS_MACHINE = 'this-computer'
 export const HOME = 'home'
 /** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */

@@ -53,8 +53,8 @@ export interface ServiceSettings {
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
   readonly paths: readonly string[]
   /**
-   * Additional folders that a restore may write to when it overwrites the original. They are not backed up. For a
-   * libvirt VM, they come from the `backup_paths` setting.
+   * Folders that an in-place restore may write to, in addition to the backed-up paths. For a libvirt VM, they come from
+   * the `backup_paths` setting.
    */
   readonly restorePaths?: readonly string[]
   readonly exclude: readonly string[]
@@ -118,8 +118,8 @@ export interface ServiceChecks {
   /** Names of the services that this one needs. */
   readonly dependsOn: readonly string[]
   /**
-   * Dependencies of the service that have no health checks. They are left out of `dependsOn`, because their health is
-   * unknown.
+   * The services that this one depends on, but that have no health checks. They are not listed in `dependsOn`, because
+   * their health is unknown.
    */
   readonly uncheckedDependencies?: readonly string[]
 }
@@ -240,8 +240,8 @@ export interface HypervisorLogin {
 }
 
 /**
- * The keys of the config file's `deploy` section. Each key allows one operation on guests for an autopilot that was
- * installed with `autopilot deploy`.
+ * The permissions that the config file's `deploy` section can grant. They apply to an autopilot that runs in its own
+ * container.
  */
 export type DeployOption =
   | 'inspect_originals'
@@ -294,8 +294,8 @@ export interface AutopilotSettings {
   /** When the daemon sends the weekly summary. Absent if the summary is turned off. */
   readonly summarySchedule?: string
   /**
-   * Set if the config file selects all guests (`guests: all`). Contains the explicitly listed services, and a function
-   * that tells whether the `except` list excludes a guest.
+   * Set if the config file has `guests: all`. `listed` holds the services that are also configured by name. `isLeftOut`
+   * tests a guest against the `except` list.
    */
   readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
   /** The guests to exclude (names, VMIDs and selectors), exactly as written under `except` in the config file. */
@@ -317,8 +317,8 @@ export interface AutopilotSettings {
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
   readonly drills: readonly Drill[]
   /**
-   * The permissions of a deployed autopilot. Each operation is allowed for all guests, none, or the named services; see
-   * `deployAllows`.
+   * The operations that the autopilot may perform when it runs in its own container. Each can be allowed for all
+   * guests, none, or the named services. See `deployAllows`.
    */
   readonly deploy?: Readonly<Partial<Record<DeployOption, boolean | readonly string[] | undefined>>> & {
     readonly ssh_from?: readonly string[] | undefined
@@ -350,8 +350,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // For a deleted guest, use a selector that matches nothing, because another guest may have reused its VMID or name.
-  // It matches nothing because guest names cannot contain spaces.
+  // A deleted guest must not match a new guest with the same VMID or name. The suffix prevents any match, because guest
+  // names cannot contain spaces.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

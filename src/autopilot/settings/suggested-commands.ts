@@ -1,6 +1,9 @@
 import {shellWord} from '../../domain/text/shell-words.js'
 
-/** Matches a suggested `homelab autopilot` command in a message, from the colon to the end of the sentence or line. */
+/**
+ * Matches a `homelab autopilot` command that a message suggests, as in "To retry: homelab autopilot resume". The match
+ * ends with the sentence or line.
+ */
 const SUGGESTED =
   /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|estimate|notify|restore-test|resume|rollback|runs|status|validate)\b.*?(?=[.;,](?: |$)|$)/gm
 

@@ -56,10 +56,7 @@ export function copyTargets({copies}: Pick<Destinations, 'copies'>, services: re
   )
 }
 
-/**
- * Returns a name such as `photos@cloud` for each service and each of its copy destinations. A disaster recovery
- * searches these for backups.
- */
+/** Returns the names of all configured backup copies in the form `service@destination`, such as `photos@cloud`. */
 export function copyTargetNames(settings: AutopilotSettings): string[] {
   const services = withExport(settings).filter(({backup}) => backup)
   return copyTargets(settings, services).map(({name}) => name)
@@ -99,8 +96,8 @@ export function isSharedDestination({details}: Failure): boolean {
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
   if (service.name === CLUSTER_EXPORT) return storesFiles(backup)
-  // A sync job only copies backups from the default Proxmox Backup Server. A guest with its own `storage` setting has
-  // no backups there.
+  // A sync job copies only from the default Proxmox Backup Server, so it misses guests that have their own `storage`
+  // setting.
   if (isSynced && service.storage !== undefined) return false
   // A Proxmox storage can only hold backups of the guests in its cluster.
   return (services?.includes(service.name) ?? true) && (storesFiles(backup) || isInCluster(service))

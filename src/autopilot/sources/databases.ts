@@ -87,8 +87,8 @@ export function withDatabases<T>(
   }
 
   /**
-   * Passes the files to `use` if no database was found. With the `consistency` setting, the service is paused or
-   * stopped meanwhile, because any file could belong to an undetected database.
+   * Backs up a service without known databases by passing its files to `use`. If the `consistency` setting is set, the
+   * service is paused or stopped meanwhile, in case a database went undetected.
    */
   function read(overlay: Overlay): Async<T> {
     return safeTry(async function* () {

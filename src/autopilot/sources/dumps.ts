@@ -47,12 +47,12 @@ find "$@" -maxdepth 0 ${PRINT}`
 
 /** The most that Linux's clock for file times lags behind the real time. */
 const TICK_SECONDS = 0.01
-/**
- * How far a file server's clock may lag behind when deciding whether a dump is fresh. Applies only to dumps seen in
- * earlier backups.
- */
+/** Tolerance for a file server's slow clock when checking that a known dump file was rewritten for this backup. */
 const CLOCK_TOLERANCE_SECONDS = 60
-/** Limits the files that are examined if a hook exports thousands of them, because each file costs a few processes. */
+/**
+ * Maximum number of possible dump files to examine. A hook may write thousands, and examining each one starts several
+ * processes.
+ */
 const MAX_NAMED_FILES = 500
 const MAX_OTHER_FILES = 100
 /**
@@ -72,7 +72,7 @@ interface Dump extends File, CheckedDump {
 }
 
 export interface DumpContext {
-  /** The host's time at the start of `pre`, in seconds since 1970. */
+  /** The host's time when the `pre` hook started, in seconds since 1970. */
   readonly startedAt: number
   readonly hookFolder: string | undefined
   /** The records of the service's earlier backups, newest first. */
@@ -145,8 +145,8 @@ export function dumpComponents(
   }
 
   /**
-   * Checks dump files for damage. A file that is still being written is assumed to be application data and not a dump,
-   * unless the `pre` hook wrote it in earlier backups.
+   * Checks dump files for damage. A file that another process is still writing is treated as application data, unless
+   * earlier backups show that it is a dump.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -170,8 +170,8 @@ export function dumpComponents(
   }
 
   /**
-   * Finds dumps that a hook wrote outside the backed-up paths, probably by mistake. If the backup does contain a dump,
-   * new dumps elsewhere are assumed to be intermediate files.
+   * Finds dumps that a hook wrote outside the backed-up paths, probably by mistake. If the backup already contains a
+   * dump, such files are assumed to be temporary, unless they were reported before.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -237,7 +237,10 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
   })
 }
 
-/** Marks a dump as required if it is itself one of the backed-up paths, so that its disappearance is reported. */
+/**
+ * Marks a dump file as required, so that an alert is sent if it disappears. Used for dumps that are listed directly
+ * among the backed-up paths.
+ */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component
 }

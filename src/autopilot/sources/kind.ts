@@ -12,20 +12,20 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * Paths in the backup that are skipped on purpose, each with a warning. Restored folders inside them are not
-   * affected.
+   * The backed-up paths that the restore skips with a warning. A folder listed in `roots` is restored even if it is
+   * inside one of them.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
   /** Stops everything that uses the paths to restore. */
   stop(): Async<void>
-  /** Starts the service as the backup recorded it, and returns warnings. */
+  /** Starts the restored service with the configuration from its backup. Returns warnings. */
   start(): Async<readonly string[]>
 }
 
 /** What a restore in place would do, as far as that is known without reading the backup. */
 export interface RestorePreview {
-  /** The names of the containers that are stopped. */
+  /** The names of the containers that the restore would stop. */
   readonly stopped: readonly string[]
   readonly replaced: readonly string[]
   readonly warnings: readonly string[]
@@ -45,19 +45,22 @@ export interface ServiceFiles {
   /** Returns warnings about data that a backup of `paths` may lack. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /**
-   * True if a destination such as restic may read the auto-detected paths directly, instead of through tar. Paths from
-   * the `backup_paths` setting can always be read directly.
+   * True if restic may read the service's auto-detected paths directly from disk, instead of from a tar stream. That is
+   * always allowed for paths in the `backup_paths` setting.
    */
   readonly allowsDirectRead?: boolean
-  /** True if the files are disk images. They are large and change daily, so a stream is cheaper than reading them one by one. */
+  /**
+   * True if the service's files are disk images. These are backed up as one stream, because they change daily and
+   * skipping unchanged files would save nothing.
+   */
   readonly hasDiskImages?: boolean
   /** Path of an SQLite database that the service always has. A backup without it is reported as a problem. */
   readonly database?: string
-  /** Returns the hint for a backup that contains files outside of `restorable`. */
+  /** Returns the error hint for a backup that contains files outside the folders that a restore may write to. */
   foreignHint?(service: ServiceSettings): string
   /** Returns the working directory of the hooks, or a file in it. Default: the user's home folder. */
   hookFolder?(service: ServiceSettings): string | undefined
-  /** Keeps the files unchanged while they are read. `thaw` always runs afterwards, even if `freeze` failed. */
+  /** Pauses writes to the service's files during the backup. `thaw` always runs afterwards, even if `freeze` failed. */
   readonly freeze?: Step
   readonly thaw?: Step
   /** Writes the files to back up into an empty folder, for a service without readable `paths`. Returns warnings. */

@@ -37,7 +37,10 @@ export interface RestoredFiles extends Report {
    * (attic)`.
    */
   readonly from?: string
-  /** Folder with the restored files. After a restore in place, it is `path`, or `/` if everything was restored. */
+  /**
+   * Where the files were restored to. For an in-place restore, this is the path of the restored file or folder, or `/`
+   * if everything was restored.
+   */
   readonly target: string
   /** The only file or folder that was restored. `files` and `sizeBytes` describe it. */
   readonly path?: string
@@ -216,8 +219,8 @@ export function extract(payload: Payload, {backup, part}: Wanted, folder: string
 
     const stream = yield* tarOfPart(payload, backup.id, part)
     const unpacked = await pipeInto(stream, unpackingProgram(folder, undefined), programs)
-    // restic verifies a snapshot piece by piece. Other streams may be verified only at their end, so files extracted
-    // before a failure cannot be trusted.
+    // restic verifies data before it outputs it, but other backup formats may be verified only at the end. If that
+    // verification fails, the files extracted so far cannot be trusted.
     const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined
     if (isUntrusted && wasEmpty) await clearFolder(folder, programs)
     return unpacked

@@ -10,10 +10,10 @@ import type {ServiceFiles} from './kind.js'
 import {mirrorFolder} from './temporary.js'
 
 /**
- * Shell script that scans the files to back up. It prints the targets of symbolic links, and any backup signing keys,
- * tagged `key`. It compares inodes, so it also finds the key behind hard links and bind mounts.
- * $0: path pattern of keys, $1: the key of this installation, if it is on that host, other arguments: start of a find
- * command
+ * Shell script that searches the files to back up for symbolic links and backup signing keys. It prints each link's
+ * target, and each key's path with the prefix `key`. It also finds this installation's key behind hard links and bind
+ * mounts.
+ * $0: path pattern of keys, $1: this installation's key if it is on that host, other arguments: passed to `find`
  */
 const SCAN = `key=$1; shift
 if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
@@ -51,18 +51,19 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     const excluded = yield* excludedFolders(service, paths, folders)
     const keyFile = isLocal ? installation.keyFile : undefined
 
-    // Skip only exclude patterns without wildcards in this scan, because find and tar match wildcards differently.
+    // Let `find` skip excluded paths, but only those without wildcards, because it matches wildcards differently than
+    // tar.
     const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
     const keys = tagged(records, 'key')
-    // Exclude the signing key even if the scan did not find it, because the first backup of another service may create
-    // it afterwards.
+    // Always exclude the path of the backup signing key, even if no key exists there yet. Another service's backup may
+    // create the key while this one runs.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
-    // Exclude the local cache of remote files that is kept for restic. Its placeholder files would be backed up as
-    // zeros. Do this for remote hosts too, because one may be this machine under another name.
+    // Do not back up the autopilot's cache of remote files, which contains only placeholders filled with zeros. Exclude
+    // it on remote hosts too, because a "remote" host may really be this machine.
     const mirrors = mirrorFolder(installation.cacheFolder)
     const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
     const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))

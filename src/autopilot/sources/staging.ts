@@ -15,8 +15,8 @@ import {tarStream} from './tar-stream.js'
 import {discardFolder, emptyFolder} from './temporary.js'
 
 /**
- * If a plugin writes more top-level files than this, they are probably individual items of user data. Their
- * disappearance then causes no warning.
+ * A warning is raised if a top-level file disappears from a plugin's export, but only for exports with at most this
+ * many entries. Larger exports probably hold user data, where deletions are normal.
  */
 const MAX_FIXED_ENTRIES = 20
 
@@ -63,7 +63,10 @@ async function entriesOf(folder: string, previous: readonly Component[]): Promis
   })
 }
 
-/** Drops the entries that the user has excluded, which would otherwise be reported as empty. */
+/**
+ * Removes the files that match the user's exclude patterns from a backup's list of contents. Otherwise, they would be
+ * reported as empty.
+ */
 function withoutExcluded(
   entries: readonly Component[],
   selection: Pick<ServiceSettings, 'exclude' | 'paths'>,

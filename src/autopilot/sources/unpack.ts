@@ -7,7 +7,7 @@ import type {FileEntry} from '../catalog/records.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
 import {listTar} from '../programs/tar.js'
 
-/** Errors of a pipe whose reader has exited. */
+/** The error codes for writing to a pipe whose reader has exited. */
 const CLOSED_PIPE: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'])
 
 /** Returns the tar archive of a payload. Fails with `not-supported` if it has none. */

@@ -100,7 +100,7 @@ export class HealthRecords {
 
   /** Returns the hourly totals of a service's health checks. */
   hours(service: string, since: number): CheckedHour[] {
-    // Look up this service's health totals hour by hour, which is much faster than scanning the rows of all services.
+    // Query one hour at a time, so that SQLite can use its index instead of scanning the rows of all services.
     const sql = `with recursive recorded (start) as (
         select min(hour) from hours where hour >= ?
         union all select (select min(hour) from hours where hour > start) from recorded where start is not null)
@@ -142,8 +142,8 @@ export class HealthRecords {
         from,
         to,
       )
-    // Cache the health check totals of past hours for an hour. The last two hours are not cached, because they can
-    // still get new results.
+    // Cache the uptime totals of completed hours. Always query the current and the previous hour, because they can
+    // still get new check results.
     const first = Math.ceil(since / HOUR_MS) * HOUR_MS
     const recent = Math.max(first, startOfHour(now) - HOUR_MS)
     const range = `${first} ${recent}`
@@ -207,8 +207,8 @@ const startOfHour = (time: number): number => time - (time % HOUR_MS)
 const monitoredIn = ({key, kind}: Row): Monitored => monitored(kind as MonitoredKind, String(key))
 
 /**
- * True if a check result only confirms the recorded state: it is not older, and changes nothing that affects later
- * states or alerts.
+ * True if a new health check result changes nothing in the recorded health state, apart from details such as the time
+ * of the check.
  */
 function confirms(result: Health, recorded: Health | undefined): boolean {
   return (
@@ -222,8 +222,8 @@ function confirms(result: Health, recorded: Health | undefined): boolean {
 }
 
 /**
- * Builds the SQL query for a service's individual check results, looked up period by period. The service name is a
- * query parameter.
+ * Builds the SQL query for the health check results of one service, whose name is a query parameter. It reads one time
+ * bucket at a time, so that SQLite can use its index.
  */
 function selectResults(columns: string): string {
   const firstPeriod = `select time / ${PERIOD_MS} from results`

@@ -39,7 +39,7 @@ export interface UpdateResult {
   /** ID of the backup that was made just before the update, and the run that made it. */
   readonly backup?: string
   readonly backupRun?: string
-  /** The updates that are newer than `min_age`. */
+  /** The updates that were postponed, because they have not reached the minimum age (`min_age`). */
   readonly waiting?: readonly AvailableUpdate[]
   readonly warnings?: readonly string[]
 }
@@ -59,7 +59,7 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
   readonly isUnchanged?: boolean
   /** When the installation began, in ms since 1970. Absent in runs of older versions. */
   readonly begunAt?: number
-  /** The problem that makes a rollback necessary. */
+  /** The error that occurred during the update and requires a rollback. */
   readonly problem?: string
 }
 
@@ -198,8 +198,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     )
     state.putUpdates(name, [...left, ...waiting])
     forgetSightings(this.autopilot, name, updates)
-    // Delete the snapshot if nothing was installed. Otherwise `rollback` would use it instead of the one from before
-    // the last real update.
+    // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
+    // of undoing the last real update.
     if (isUnchanged && wayBack !== undefined) await updater.deleteRollbackPoint(wayBack)
     return {
       service: name,
@@ -287,8 +287,9 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Warn now about the skipped updates that the package manager will not report again after installing. With the
-    // `min_age` setting, that is nearly all of them, because the package manager then sees only the allowed versions.
+    // Collect warnings about skipped updates before installing, because some are no longer reported afterwards. With
+    // the `min_age` setting, the installation sees only the allowed versions, so nearly all warnings must be collected
+    // here.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )

@@ -1,8 +1,8 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 
 /**
- * Marks each update that is newer than `min_age` as `waiting`, and returns the first-seen times to record. A version
- * that is no longer offered is forgotten, unless a package source was unreachable.
+ * Marks each update that is younger than the `min_age` setting as `waiting`. Also returns when each version was first
+ * seen. Versions that are no longer offered are dropped from that list, unless a package source was unreachable.
  */
 export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')
@@ -28,8 +28,8 @@ export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRul
 }
 
 /**
- * Holds back the selected updates until all other updates have reached the minimum age (`min_age`). Changes nothing if
- * no update is too new.
+ * Makes the updates that match `isBlocked` wait until every available update has reached the minimum age (`min_age`).
+ * Changes nothing if all updates are already old enough.
  */
 export function delayOthers(
   updates: readonly AvailableUpdate[],

@@ -60,8 +60,8 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // If no update check has ever seen the running image, the user installed it manually. Discard the images seen
-  // earlier, because they might be downgrades.
+  // If the running image never appeared in an update check, the user installed it manually. Then offer only the newest
+  // image, because the others might be downgrades.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
   // If the registry tag points to an earlier image again, the later images were withdrawn, so drop them.

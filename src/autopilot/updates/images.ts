@@ -89,7 +89,7 @@ export interface Stack {
 export class ImageUpdates implements Updater {
   readonly #host
   #pulled: ReadonlyMap<string, string> | undefined
-  /** The names of the images that came from no registry, and could not be pulled. */
+  /** The names of locally built or loaded Docker images, which cannot be pulled from a registry. */
   #local: readonly string[] = []
   #changed: readonly ChangedImage[] = []
   /** The start time of each container at the previous health check, used to detect restarts. */
@@ -245,8 +245,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Returns the image ID to start for each image name. If `only` lists specific updates, all other containers keep
-   * their running image, even if its tag has moved.
+   * Returns the ID of the Docker image to run for each image name. If `only` is given, only those updates are applied,
+   * and all other containers keep their current image.
    */
   async #imagesToStart(
     project: StackDefinition,
@@ -267,8 +267,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Pulls the images to check for updates, and returns the newest ID for each name. Pulling also moves the tags, so
-   * they are moved back afterwards. Otherwise, a manual restart of the project would install the update.
+   * Pulls Docker images to check for updates, and returns the newest ID for each name. Afterwards, each tag is reset to
+   * its old image, so that a manual restart does not install the update.
    */
   async #pull(
     {services}: StackDefinition,
@@ -322,7 +322,7 @@ export class ImageUpdates implements Updater {
     return versions.map((known) => changed.map((image) => describeImage(image, known)))
   }
 
-  /** Tags each image ID with its name, and starts the containers with those images. */
+  /** Points each Docker tag at the given image ID, and starts the containers. */
   async #start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>> {
     const tagged = await this.#tag([...images].map(([name, id]) => [id, name]))
     if (tagged.isErr()) return err(tagged.error)

@@ -23,7 +23,10 @@ export interface Packages {
  */
 const PLAIN_WORD = /^\w[\w.+:~^-]*$/
 
-/** Returns the package versions to allow. A half-installed package is repaired at its installed version. */
+/**
+ * Returns the name and version of each package that may be installed. For a half-installed package without an update,
+ * that is its current version.
+ */
 function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string; readonly version: string}[] {
   return updates
     .map(({available, installed, name}) => ({name, version: available ?? installed ?? ''}))

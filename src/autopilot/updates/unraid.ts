@@ -28,8 +28,8 @@ function templateStack(name: string, server: Server): Stack {
     read: async (change) =>
       safeTry(async function* () {
         const {image} = yield* findTemplate(server, name)
-        // Check for data loss only before an update, not before a rollback. Data that the failed version wrote to an
-        // anonymous volume must not block the rollback.
+        // Before an update, check that recreating the container would not lose data. Skip this check for a rollback,
+        // which must work even if the failed version wrote to an anonymous volume.
         if (change === 'update') yield* checkRecreatable(server, name)
         return ok({services: [{name, image, isJob: false, isOptional: false, binds: [], volumes: []}]})
       }),

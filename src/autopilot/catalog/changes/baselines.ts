@@ -26,13 +26,13 @@ const MAX_REMEMBERED_EDITS = 100
 
 export interface BaselineHistory {
   /**
-   * Older backups that are kept from deletion without an alert, because files may have started to disappear gradually
-   * after they were made.
+   * Older backups that are kept from deletion as a precaution, because files may be disappearing gradually. No alert
+   * has been sent about them.
    */
   readonly baselines: readonly Hold[]
   /**
-   * For each reference backup in `baselines`: how many of its files have been lost since, and when that number last
-   * grew.
+   * For each backup that is kept to detect gradual file loss: how many of its files have been lost since, and when that
+   * number last grew.
    */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
   /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
@@ -74,8 +74,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Only recent reference backups help to detect newly disappearing files. An older one may expire before enough files
-  // are lost to trigger an alert.
+  // Gradual file loss is measured against older backups that are kept for comparison. Ignore those that are more than
+  // halfway to expiry, because they may be gone before a new loss is large enough for an alert.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -97,8 +97,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Updates how much data has been lost since a reference backup. Returns undefined if that backup is no longer needed:
- * the data is back, the loss has stopped growing, or the backup is too old.
+ * Tracks the data lost since an older backup that is kept for comparison. Returns undefined once that backup can be
+ * released: the data is back, the loss has stopped growing, or the backup is too old.
  * @param measured the files or bytes that are lost now; undefined if the backups could not be compared
  */
 export function continuedBaseline(
@@ -115,8 +115,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory is losing about 1% of its files per backup. At that rate, the loss becomes large within the 60
- * days for which a reference backup is kept.
+ * True if a directory has lost at least about 1% of its files since the previous backup. That is small, but adds up to
+ * a large loss if it continues for 60 days.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

@@ -21,7 +21,7 @@ const KINDS = ['corrupted', 'deleted', 'overwritten', 'truncated'] as const
 /** A version of a file that an earlier backup has and the new backup lacks. */
 export interface Loss {
   readonly file: FileEntry
-  /** `corrupted`: the contents changed, but the size and the modification time did not. */
+  /** How a file was lost. `corrupted` means that its contents changed, but its size and modification time did not. */
   readonly kind: (typeof KINDS)[number]
 }
 
@@ -32,10 +32,7 @@ export interface Comparison {
   readonly arrivals: RowSelection<FileEntry>
 }
 
-/**
- * False for empty files and hard links: an empty file has no data to lose, and a link's data is listed under another
- * name.
- */
+/** True if a file has data of its own. Empty files have none, and a hard link's data is listed under another path. */
 export function hasContents(file: FileEntry): boolean {
   return file.type === 'file' && file.sizeBytes !== 0
 }
@@ -99,8 +96,8 @@ function withoutMoved(
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  // Only a few of the new files are moved files. A Bloom filter skips most of the others, because the map would be huge
-  // if every file had changed.
+  // To detect moved files, match the new files against those that disappeared. A Bloom filter rules out most new files
+  // first, so that the map stays small even if every file has changed.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
@@ -142,9 +139,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // Modification times have one-second resolution. A file that was being written during the earlier backup may
-  // therefore change again and keep its time, which is not corruption. If the clocks disagree, this case is missed,
-  // which causes at most one false notice.
+  // A file with new contents but the same modification time is normally corrupted. The exception is a file that was
+  // being written during the earlier backup, because it may have changed twice within one second. Clock skew can hide
+  // this exception, which causes at most one false notice.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes its write-ahead log, so its contents can change while the main file keeps
   // its time.

@@ -80,8 +80,8 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // Compare with the last backup from before the folder became empty. New files in an empty mount point do not prove
-  // that the disk is mounted again.
+  // A folder that became empty may be an unmounted disk, and a few new files do not prove that it is mounted again. So
+  // compare with the last backup that had the original files.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }
@@ -102,8 +102,8 @@ function problemFinding(component: Component, context: ComponentContext): Findin
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, leftOut = '', remedy, isIntended} = component
   const {previous, isGuest} = context
-  // Backups made by old versions may have no component list. For a guest, that means that no disk was excluded. For
-  // other services, the components are unknown.
+  // Backups from old versions of homelab may not list their components (disks, paths and databases). For a guest,
+  // assume that all disks were included. For other services, the contents are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
   return {
@@ -178,7 +178,8 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
   if (previous === undefined || inherited.length > 0) return inherited
   const before = earlierComponent(name, context)
-  // Old versions recorded only the excluded disks for a guest backup, and no components at all for a restic backup.
+  // Old versions of homelab did not always record what a backup contains. They listed only the excluded disks for a
+  // guest, and nothing for a restic backup.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined

@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
 import type {FileEntry} from '../records.js'
 
-/** Byte offsets of the fields in a row. */
+/** Byte offsets of the fields in the binary record that stores one file's metadata. */
 const SIZE = 0
 const MODIFIED_AT = 8
 const CHECKSUM = 16
@@ -9,7 +9,7 @@ const TYPE = 32
 const HAS_CHECKSUM = 33
 const PATH_ID = 36
 const ROW_BYTES = 40
-/** Half of a SHA-256 is enough to tell the versions of a file apart. */
+/** Only half of each SHA-256 checksum is stored, which is enough to detect a changed file. */
 const CHECKSUM_BYTES = 16
 const PAGE_ROWS = 1024
 
@@ -28,7 +28,7 @@ interface Page {
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** The most recently added row for each path ID. */
+  /** For each path ID, the row that stores the newest version of that file's entry. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -52,8 +52,8 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // If this entry equals the latest one for its path, reuse that row. The next entry then overwrites the row just
-    // written.
+    // If the file is unchanged since its last stored entry, return that entry's row to save memory. The duplicate row
+    // just written is overwritten by the next call.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row
@@ -74,7 +74,8 @@ export class FileStore {
   }
 
   #addPath(path: string): number {
-    // File lists are mostly in the same order, so try the next path ID before the slower map lookup.
+    // Successive backups list their files in mostly the same order. So first try the path that follows the previous
+    // one, which is faster than a map lookup.
     let id = this.#paths[this.#lastId + 1] === path ? this.#lastId + 1 : this.#ids.get(path)
     if (id === undefined) {
       id = this.#paths.push(path) - 1

@@ -16,8 +16,8 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * The last backup run whose lost files were counted in the `turnovers` statistics. Prevents counting them twice when
-   * a comparison is repeated after a damaged backup.
+   * ID of the last backup run that was counted in the statistics of routinely deleted files. Prevents counting a run
+   * twice if it is compared again.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
@@ -31,7 +31,10 @@ export interface FileHistory extends BaselineHistory {
    * again, the cause is assumed to be a program and not corruption.
    */
   readonly rewritten?: readonly string[]
-  /** Backed-up folders that have been empty before, such as an inbox. Losing all of their few files is not reported. */
+  /**
+   * Backed-up folders that have been empty before, such as an inbox. If such a folder has only a few files, their
+   * deletion is not reported as data loss.
+   */
   readonly onceEmpty?: readonly string[]
 }
 
@@ -117,8 +120,8 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
 }
 
 /**
- * Treats a file as edited instead of corrupted if it has changed without a new modification time before. Edits are
- * reported only if they affect many files.
+ * Reclassifies "corrupted" files as edited if the same thing has happened to them before. Some programs change a file
+ * without updating its modification time. Edits are reported only if they affect many files.
  */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
   if (rewritten.size === 0) return comparison
@@ -168,13 +171,13 @@ function referenceBackups({previous, history, findings, componentFindings}: File
 }
 
 /**
- * Returns the directories in which the user has acknowledged lost files. An acknowledgement covers only files lost up
- * to the previous backup, because the alert was about those.
+ * Returns the directories whose lost files the user has acknowledged. Files that were lost after the previous backup
+ * are not covered, because the user has not been told about them yet.
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Skip acknowledged `component-problem` findings. They stay recorded as long as the problem lasts, so gradual file
-  // loss in that component would go unreported for all that time.
+  // Acknowledging a `component-problem` (a fault in one disk, path or database) must not also silence lost files. Such
+  // a problem can last for a long time, and file loss would go unreported throughout.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -198,8 +201,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, an overwritten file that kept its size and time looks intact. So treat the files as restored
-  // only if their size or time has visibly changed back.
+  // Without checksums, a file with the right size and modification time may still have the wrong contents. So count
+  // lost files as restored only if their size or time has changed since the previous backup.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

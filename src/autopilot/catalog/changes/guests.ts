@@ -5,7 +5,10 @@ import {type BaselineHistory, continuedBaseline} from './baselines.js'
 import type {ComponentContext} from './components.js'
 import {holdOf, isOpen, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
 
-/** The size of a guest backup varies by a few percent from night to night. */
+/**
+ * A guest backup counts as shrunk if it is smaller than this fraction of an earlier one. Sizes normally vary by a few
+ * percent.
+ */
 const NORMAL_SHARE = 0.96
 
 interface GuestInput extends ComponentContext {
@@ -16,8 +19,8 @@ interface GuestInput extends ComponentContext {
 }
 
 /**
- * Detects a guest that was recreated under the same name or VMID, so that its backups do not displace those of the old
- * guest.
+ * Detects a guest that was replaced by a different one with the same name or VMID. Otherwise, retention would delete
+ * the old guest's backups as the new guest's backups accumulate.
  */
 export function inspectIdentity({components, findings, previous, service}: ComponentContext): FindingDraft[] {
   const open = findings
@@ -73,8 +76,8 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // If a drop in backup size has already been reported, a backup is already kept from deletion. Do not keep another
-  // one.
+  // Normally the last large backup is kept from deletion when the size drops. Skip that if a drop was already reported,
+  // because that report keeps a backup too.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
     // Track the largest loss so far, so that a fluctuating backup size is not mistaken for a growing loss.

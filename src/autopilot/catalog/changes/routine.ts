@@ -6,8 +6,8 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * Deletions in a group of similar files count as routine once their total reaches this multiple of the group's largest
- * size. Only a group whose files are repeatedly added and deleted, such as a cache, can reach that.
+ * Threshold for recognizing caches and similar folders, where deletions are routine. The total number of deleted files
+ * must reach this multiple of the most files that the group ever had.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
@@ -26,21 +26,21 @@ const MAX_GROUPS = 1000
 export interface Turnover {
   readonly group: string
   readonly lost: number
-  /** The most files that were lost between two backups. */
+  /** The highest number of files that this group has lost from one backup to the next. */
   readonly burst: number
-  /** The peak number of files in the group. */
+  /** The highest number of files that this group of similar files has contained. */
   readonly peak: number
 }
 
 /**
- * A directory in which lost files were reported. Its newer files are tracked as one group to learn whether deleting
- * them is routine. Grouping by name would not work in a download folder, where names never repeat.
+ * A directory, such as a download folder, for which lost files were once reported. The autopilot tracks files added
+ * since then, to learn whether deletions in this directory are routine.
  */
 export interface ReportedTree {
   readonly path: string
   /**
-   * The newest modification time among the files that were not deleted, in seconds. Files up to that time count as
-   * permanent, so deleting them is never routine for the directory as a whole.
+   * Modification time of the newest file that survived the reported deletion, in seconds. Older files count as
+   * permanent data. Only newer ones are tracked as possibly temporary.
    */
   readonly stableUntil: number
 }
@@ -55,7 +55,7 @@ export function grouping(reported: readonly ReportedTree[]): Grouping {
     gone: shortHash(`gone ${series}`),
     overwritten: shortHash(`overwritten ${series}`),
   }))
-  // File lists are ordered by directory, so cache the groups of the previous file: most files have the same ones.
+  // Cache the lookup for the previous file, because consecutive files usually have the same directory and extension.
   let last: {directory: string; extension: string; groups: ReturnType<typeof groupsOfSeries>} | undefined
   return ({path, modifiedAt = 0}, gone) => {
     const directory = parentOf(path)
@@ -82,7 +82,7 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Counting needs a pass over all files, so skip the file groups with too few past deletions to count as routine.
+  // Skip groups of files that have had too few deletions to be a cache. This often avoids a slow pass over all files.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -97,8 +97,8 @@ export function routineTest(
 }
 
 /**
- * Returns the base paths, such as `/var/log/syslog`, of the logs that were rotated: the contents of one numbered file
- * moved to the next number.
+ * Returns the logs that were rotated since the previous backup, such as `/var/log/syslog`. A log counts as rotated if,
+ * for example, `syslog.2` now has the former contents of `syslog.1`.
  */
 function rotatedSeries(latest: Comparison | undefined): Set<string> {
   const rotated = new Set<string>()
@@ -146,8 +146,8 @@ export function recordTurnover(
 }
 
 /**
- * Resets the deletion statistics for files that the user has restored, because restoring them shows that their deletion
- * was not routine.
+ * Forgets that deletions are routine in the folders of these restored files. The user wanted the files back, so future
+ * deletions there should raise an alert.
  */
 export function forgetTurnover(
   turnovers: readonly Turnover[],

@@ -9,7 +9,10 @@ import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unc
  * Databases with fewer rows are not checked for lost rows, because sessions and queues can empty them in normal use.
  */
 const MIN_ROWS = 100
-/** Applications purge old history, but rarely more than this share of all rows at once. */
+/**
+ * A database that loses more than this fraction of its rows between backups is reported. Routine cleanups rarely delete
+ * that much.
+ */
 const LOST_SHARE = 0.75
 /**
  * A drop in the number of non-empty tables is reported only for databases that had at least this many. In a smaller
@@ -18,9 +21,8 @@ const LOST_SHARE = 0.75
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the data directories of database servers in which data loss is detected by counting rows instead of comparing
- * files. Their files change constantly, and the backup contains a dump instead when possible. Servers that were never
- * dumped are not included.
+ * Returns the data directories of database servers whose row counts are known from a dump. Data loss there is detected
+ * by counting rows, because the files change constantly.
  */
 export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]

@@ -7,15 +7,15 @@ import {quoted, unchangedDraft} from './wording.js'
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
 /**
- * How many backup warnings are reported separately per service. Further ones are merged into the newest report, so that
- * ever-changing warnings cannot send an alert every night.
+ * Maximum number of separate notices about a service's backup warnings. Further warnings are added to the newest
+ * notice, so that they do not cause an alert every night.
  */
 const MAX_FINDINGS = 5
 
 export interface SeenWarning {
   /** Hash of the warning without its paths and numbers. */
   readonly class: string
-  /** The `subject` of the finding (the notice to the user) in which this warning was reported. */
+  /** The key (`subject`) of the notice that reported this warning to the user. */
   readonly subject: string
   readonly seenAt: number
 }

@@ -18,14 +18,14 @@ export function restoreCommand(service: string, hold: Hold, isGuest = false): st
 }
 
 /**
- * Builds the `subject` that identifies a report of lost data, from a path and a run ID. Because of the run ID, a later
- * loss at the same path is reported again, even if the user acknowledged the first one.
+ * Builds the key that identifies a report of lost data, from a path and a run ID. The run ID ensures that a later loss
+ * at the same path gets a new report.
  */
 export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
 
-/** Extracts the path or component name from a string built by `subjectSince`. */
+/** Returns the path or component name in the key of a data loss report. This is the reverse of `subjectSince`. */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
@@ -36,7 +36,8 @@ export function isOpen(finding: Finding): boolean {
 }
 
 /**
- * Converts a recorded finding back into a check result, so that the finding stays as it is instead of being resolved.
+ * Returns a previously reported problem in the form that a check produces. Checks use this to keep the problem open
+ * without changing it.
  */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}

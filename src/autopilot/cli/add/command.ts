@@ -43,7 +43,7 @@ export interface Addition {
    */
   test(autopilot: Autopilot, isDryRun: boolean): PromiseLike<Result<string, Failure>>
   /**
-   * The command to suggest after the entry is added: its purpose, and the arguments that follow `homelab autopilot`.
+   * The next step to suggest after `autopilot add` succeeds: a description, and the arguments for `homelab autopilot`.
    */
   readonly next: readonly [purpose: string, words: string]
 }

@@ -16,8 +16,8 @@ import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {creationNote, expectContainer, markContainer} from './identity.js'
 
 /**
- * Tag that labels the autopilot's container for users. It is never used to identify the container before sending it
- * secrets, because anyone can set a tag.
+ * The Proxmox tag that helps users recognize the autopilot's container. Anyone can set a tag, so never rely on it when
+ * deciding where to send secrets.
  */
 export const TAG = 'homelab-autopilot'
 /** Default container template: the newest Debian template that the cluster has or can download. */

@@ -19,18 +19,19 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
- * The Proxmox role that identifies the autopilot's container. `deploy` gives it to an empty group on the container's
- * VMID, so it grants nothing. Names, tags and notes would be no proof, because any container owner can copy them.
- * Creating an ACL entry requires Permissions.Modify (`update_acl` in pve-access-control). Proxmox VE deletes the entry
- * with the container, so a later guest with the same VMID does not inherit it.
+ * The role in the ACL entry that marks a container as the autopilot's. The entry is for an empty group, so it grants
+ * nothing.
+ * An ACL entry is used because any container owner can copy a name, tags or notes, whereas creating the entry requires
+ * Permissions.Modify (`update_acl` in pve-access-control). Proxmox VE deletes the entry with the container, so a later
+ * guest with the same VMID does not inherit it.
  */
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random text that `deploy` writes into the notes of a new container. The same text is stored in a Proxmox
- * group's comment, and identifies the container until its identifying ACL entry exists.
+ * Matches the random text that `deploy` writes into the notes of a new container. It identifies the container until the
+ * setup has marked it with an ACL entry. A copy is kept in the comment of a Proxmox group.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
@@ -73,8 +74,8 @@ export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Gu
 }
 
 /**
- * Returns the unique text to write into a new container's notes, so that it can be recognized later. After an
- * interrupted creation, returns the same text, because that creation may still be running.
+ * Returns a unique text for a new container's notes, by which the container can be recognized later. If an earlier
+ * attempt was interrupted, reuses its text, because Proxmox VE may still be creating that container.
  */
 export function creationNote(pve: Pve, name: string): Async<string> {
   return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
@@ -101,9 +102,8 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // Check who else has permissions on the container, even if it is already marked as the autopilot's. A user with
-    // VM.Allocate on any pool can restore over the container and move it into that pool. The identifying ACL entry
-    // would survive that.
+    // Check that no other user controls the container, even if an ACL entry already marks it as the autopilot's. A user
+    // with VM.Allocate on any pool could have overwritten it with a restore, which keeps that entry.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {

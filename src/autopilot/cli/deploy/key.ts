@@ -119,8 +119,8 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
-    // Keep track of the hosts from which the SSH key could not be removed, but only those known to have it. Other nodes
-    // get just a warning, because they have the key only if another machine or an older version deployed it.
+    // If the SSH key could not be removed from a host that is known to have it, keep the host in the list for a retry.
+    // For other cluster nodes, only warn, because they probably never had the key.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
@@ -146,9 +146,9 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // Name the forced command's script after a hash of its content. A node that missed this deployment still gets the
-    // shared `authorized_keys`, but lacks the new script. It then refuses every command, instead of applying outdated
-    // rules.
+    // Put a hash of the SSH forced-command script into its file name. All nodes share `authorized_keys`, so a node that
+    // was offline during deployment will refer to a script that it lacks. It then refuses every command, instead of
+    // running an outdated script.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

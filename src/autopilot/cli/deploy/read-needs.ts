@@ -33,8 +33,8 @@ export function readNeeds(
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
     const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
-    // Ignore backup destinations that cannot be resolved, so that the autopilot still gets its other privileges for the
-    // guest. The next backup scan reports those destinations.
+    // Skip a destination whose storage cannot be determined, so that the guest's other required privileges are still
+    // listed. The next backup scan reports that destination.
     const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
     return found.flat()
   }
@@ -44,7 +44,7 @@ export function readNeeds(
       const guest = yield* reads
         .guest(service)
         .orElse((failed) => (NOT_IDENTIFIED.has(failed.kind) ? ok(undefined) : err(failed)))
-      // Keep the VMID of a deleted guest, because its backups are visible only with privileges on that VMID. Drop it if
+      // A deleted guest still needs privileges on its VMID, or Proxmox VE hides its backups. Skip the VMID only if
       // another guest now uses it.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)

@@ -22,9 +22,9 @@ const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
 /**
- * Shell script that removes the autopilot's old lines from `authorized_keys`: those with the comment $1, except for
- * $line. Other keys are never lost, even if the file is unreadable. The file is edited in place, because on Proxmox VE
- * nodes it is a symbolic link.
+ * Shell script that removes the autopilot's outdated SSH keys from `authorized_keys`. It removes every line with the
+ * comment $1, except the current one ($line). Other keys are never lost, even if the file is unreadable. The file is
+ * edited in place, because on Proxmox VE nodes it is a symbolic link.
  */
 const REMOVE_LINES = `others() { LINE=$line awk -v comment="$1" "$2"'($NF != comment || $0 == ENVIRON["LINE"])' authorized_keys; }
 stale=$(others "$1" !) || exit 1
@@ -75,8 +75,8 @@ export interface GrantedHost extends ReachedHost {
 /** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
   /**
-   * The SSH hosts, sorted from least to most access. If two hosts share an `authorized_keys` file, the key line that is
-   * written last replaces the other.
+   * The SSH hosts, sorted from least to most access. The order matters if two hosts share an `authorized_keys` file,
+   * because the last one determines the key's access.
    */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
@@ -96,8 +96,8 @@ export interface Acceptance {
   /** The line for `authorized_keys`. */
   readonly line: string
   /**
-   * The `authorized_keys` line to use if the host turns out to be a Proxmox node that already restricts this key. It is
-   * needed because a key can have only one forced command.
+   * Replaces `line` on a Proxmox VE node where this SSH key already has a forced command. `authorized_keys` allows only
+   * one forced command per key.
    */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}
@@ -221,8 +221,8 @@ export function authorizeKeyOn(
         const address = port === '22' ? host : `[${host}]:${port}`
         const keys = printed.split('\n').flatMap((text) => KEY.exec(text)?.[0] ?? [])
         const alias = target.host.replace(/^.*@/, '')
-        // Force IPv4 unless the host has an IPv6 address, because a dynamic IPv6 prefix would soon stop matching the
-        // key's `from=` option.
+        // Connect over IPv4 unless the host is given as an IPv6 address. The SSH key is only accepted from certain
+        // addresses (`from=`), and a dynamic IPv6 prefix would soon stop matching them.
         const family = host.includes(':') ? '' : '  AddressFamily inet\n'
         return {
           isNode: printed.split('\n').includes(IS_NODE),

@@ -122,8 +122,8 @@ function clusterTrials(autopilot: Autopilot, login: string, batch: object, warni
 }
 
 /**
- * Returns the access that the autopilot needs when it runs on this machine instead of in its own container. In that
- * case, the limits in the config file's `deploy` section do not apply, and guests are created outside pools.
+ * Returns the privileges and SSH logins that the autopilot needs to run on this machine. Unlike in a deployed
+ * container, it is not limited by the `deploy` settings or to a resource pool.
  */
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): Async<AccessNeeds> {
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}

@@ -33,7 +33,7 @@ interface BackendChoice {
   readonly backend?: Backend | undefined
   readonly 'install-restic'?: boolean | undefined
   readonly root: string | undefined
-  /** False if nothing in the new config file uses the backup backend yet. */
+  /** True if the new config file has something to back up as files. */
   readonly storesFiles: boolean
   /** True if the user is answering questions. */
   readonly isAsked: boolean

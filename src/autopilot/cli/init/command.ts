@@ -31,7 +31,7 @@ import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
 const WITHOUT_CLUSTER =
   'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
 
-/** What `autopilot init` did with the config file, for the JSON output and for people. */
+/** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {
   readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
   readonly summary: string
@@ -238,8 +238,9 @@ export abstract class InitCommand extends DiscoveryCommand {
     const typed = this.globals.context
     const typedWords = typed === undefined ? [] : ['--context', typed]
     const hint = `To switch: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
-    // Refuse if `--context` selects another cluster, because the config file would be updated from the wrong guests. If
-    // the file sets `hypervisor.host`, only warn, because that may just be another address of the same cluster.
+    // Refuse if `--context` selects a different cluster than the config file does, because the wrong guests would be
+    // added to the file. If the file identifies its cluster by `hypervisor.host`, only warn, because one cluster can
+    // have several addresses.
     if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
     await this.warning(`${problem}. ${hint}`)
     return false

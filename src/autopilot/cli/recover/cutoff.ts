@@ -7,8 +7,8 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 
 /**
- * A reminder that is shown before a recovery. An intruder can create backups with valid signatures, so the autopilot
- * cannot detect them. The user must say when the break-in happened.
+ * A reminder, shown before a recovery, to say when a break-in happened. The autopilot cannot detect an intruder's
+ * backups by itself, because they may have valid signatures.
  */
 export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and restoring them may run malicious commands.'

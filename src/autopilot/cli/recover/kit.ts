@@ -135,8 +135,8 @@ function kitDestination(
   const score = (destination: DestinationSettings): number => {
     const {backup, isImmutable, isPrimary, services} = destination
     const {repository} = backup
-    // Rank destinations by their settings only, so that the recovery kit does not depend on which disk is mounted
-    // today.
+    // Rank the backup destinations only by their settings, so that the recovery kit does not depend on which disk is
+    // mounted today.
     const isRemote = repository !== undefined && !repository.startsWith('/')
     const location = locations.ofCopy(
       destination,
@@ -156,9 +156,8 @@ function kitDestination(
 }
 
 /**
- * Returns the automatically generated password of a restic repository. A change in this password does not make a
- * printed recovery kit outdated, because the password is also stored next to the repository, and differs for each
- * rotated disk.
+ * Returns the password of a restic repository if it was generated automatically. Such a password is stored next to the
+ * repository and differs for each disk, so a change does not make a printed recovery kit outdated.
  */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -182,8 +181,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // If the configuration is only stored in a local folder, it could be lost while the backups on a Proxmox Backup
-    // Server survive. In that case, put the config files into the recovery kit itself.
+    // The backup of the config files is in a local folder, and could be lost while the guest backups on a Proxmox
+    // Backup Server survive. To cover that case, include the config files in the recovery kit.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -225,8 +224,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the recovery kit's section about Proxmox storages. The section is empty if it is not needed: the chosen
- * destination holds backups of all guests, and also stores the storage keys in encrypted form.
+ * Returns the recovery kit's section about Proxmox storages. It is empty if the guests can be recovered without it.
+ * That is the case if the kit's backup destination has all guests and an encrypted copy of the storage keys.
  */
 async function storageDraft(
   autopilot: Autopilot,

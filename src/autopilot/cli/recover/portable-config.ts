@@ -31,7 +31,7 @@ export interface ConfigFile {
 
 export interface PortableConfig {
   readonly files: ConfigFile[]
-  /** Descriptions of the secrets and files that were omitted. */
+  /** Descriptions of the secrets and files that are missing from this exported config. */
   readonly lacks: string[]
 }
 
@@ -98,7 +98,7 @@ interface Field {
   /** The setting's dotted path, e.g. `notifications.0.token`. */
   readonly title: string
   /**
-   * If this setting is an `environment_file`, the address of the restic repository that it belongs to. Empty for other
+   * For an `environment_file` setting, the address of the restic repository that uses the file. Empty for other
    * settings.
    */
   readonly repository: string

@@ -135,8 +135,8 @@ export function readBundle(
 }
 
 /**
- * Returns an autopilot that ignores backups made after a break-in. It also uses only destinations that are immutable or
- * that the user has chosen to trust.
+ * Returns an `Autopilot` for recovering from a break-in. It ignores backups made after the break-in, and uses only
+ * destinations that are immutable or trusted by the user.
  */
 export function withCutoff(
   autopilot: Autopilot,

@@ -55,9 +55,9 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
 }
 
 /**
- * Adapts the recovered config to this machine.
- * @param surviving the destination that the recovery reads from, and its index among all destinations (0 is the
- * primary)
+ * Adapts the config files from a disaster recovery so that they work on this machine.
+ * @param surviving the backup destination that the recovery reads from. Its `position` is 0 for the primary
+ * destination.
  */
 export function adaptConfig(
   saved: readonly ConfigFile[],

@@ -80,7 +80,7 @@ function readRecords(environment: AppEnvironment): Result<readonly DeploymentRec
     if (records.every((record) => typeof record.file === 'string' && typeof record.name === 'string'))
       return ok(records)
   } catch {
-    // An unreadable records file is reported with the same error as one with invalid records.
+    // If the list of deployments cannot be read, fall through to the error below.
   }
 
   return fail('config-invalid', `cannot read the list of deployed autopilots in ${file}`, {

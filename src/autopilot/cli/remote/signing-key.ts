@@ -14,9 +14,9 @@ import {FOLDER} from '../deploy/files.js'
 const KEY = /^[\w-]{43}$/
 
 /**
- * Makes sure that this machine and the autopilot's container use the same backup signing key. If the container has a
- * key, it is copied here, because it signed the existing backups. A different local key is first saved to a file. If
- * neither has a key, one is created here. Fails with `config-invalid` if a key file is damaged.
+ * Gives this machine and the autopilot's container the same backup signing key. The container's key wins, because it
+ * signed the existing backups. If this machine had a different key, that key is kept in a separate file. If neither has
+ * a key, a new one is generated. Fails with `config-invalid` if a key file is damaged.
  */
 export function shareSigningKey(
   inside: DeployedContainer,

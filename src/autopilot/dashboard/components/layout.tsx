@@ -13,7 +13,7 @@ const PAGES = [
 
 export interface PageProps {
   readonly title: string
-  /** The menu entry that is marked as current. */
+  /** The entry to highlight in the dashboard's navigation menu. */
   readonly section?: (typeof PAGES)[number][0]
   readonly children?: Child
 }

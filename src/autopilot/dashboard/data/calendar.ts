@@ -20,7 +20,7 @@ export type DayState = (typeof DAY_STATES)[number]
 
 const CALENDAR_DAYS = 30
 const GRACE_MS = GRACE_SECONDS * 1000
-/** Every time zone's offset is a multiple of 15 minutes, so all times in such an interval have the same local date. */
+/** Time zone offsets are multiples of 15 minutes, so the local date never changes within a quarter of an hour. */
 const QUARTER_HOUR_MS = 900_000
 
 export interface BackupCalendar {
@@ -66,7 +66,7 @@ function statesByDay(
   const stored = storedStates(autopilot, service)
   const newestTime = Math.max(0, ...stored.map(({time}) => time))
   const made = attempts.filter(({isOk}) => isOk)
-  // A backup that was made but no longer exists counts as expired only if a newer one exists. Otherwise it counts as
+  // If a backup no longer exists but a newer one does, assume that it expired. If there is no newer one, show it as
   // missing, because retention never deletes the newest backup.
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 

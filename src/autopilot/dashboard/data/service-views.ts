@@ -16,7 +16,7 @@ const GUEST_LIST_LAG_MS = 15_000
 
 /** The data that pages show about a service in addition to its status. */
 export interface ServiceContext {
-  /** The node or host that runs the service. Undefined for a guest that cannot be located. */
+  /** The node or host that runs the service. Undefined if the service's guest was not found in the cluster. */
   readonly node: string | undefined
   readonly isNodeOffline: boolean
   /**

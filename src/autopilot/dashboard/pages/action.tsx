@@ -7,8 +7,8 @@ import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
 
 /**
- * Texts for the two restore pages (as a copy, and in place). Each page explains its effect, and links to the other one
- * with the same backup selected.
+ * Texts for the dashboard's two restore pages: "restore a copy" and "restore in place". Each has an explanation and a
+ * link to the other page.
  */
 const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
   restore: {
@@ -34,7 +34,7 @@ interface ActionProps {
    * what the user saw.
    */
   readonly digest: string
-  /** Why the server refused the user's previous confirmation. */
+  /** The error to show if the user has already confirmed the action, but the server refused to start it. */
   readonly refusal?: string | undefined
 }
 

@@ -49,7 +49,7 @@ export function AlertsPage({channels, clock, notifications, services}: AlertsPro
 }
 
 interface AlertProps extends Pick<AlertsProps, 'clock' | 'services'> {
-  /** The notifications of one alert, one per channel. */
+  /** The messages that were created for one alert, one per notification channel. */
   readonly deliveries: readonly StoredNotification[]
 }
 

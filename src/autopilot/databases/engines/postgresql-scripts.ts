@@ -104,7 +104,10 @@ restrict=
 if pg_dump --help | grep -q -e --restrict-key; then restrict=--restrict-key=homelab; fi
 `
 
-/** Prints the databases of the server, and the settings that a new data directory needs, as JSON. */
+/**
+ * Shell script that prints, as JSON, a PostgreSQL server's databases and the settings needed to recreate its data
+ * directory.
+ */
 export const DESCRIBE_SERVER = String.raw`${LOG_IN}
 query "SELECT json_build_object(
   'isSuperuser', current_setting('is_superuser') = 'on',
@@ -142,14 +145,17 @@ export const DUMP_ROLES = `${LOG_IN}
 exec pg_dumpall --no-password --roles-only --database="$PGDATABASE" $restrict "$@"`
 
 /**
- * Shell script that dumps the database named after the arguments of `LOG_IN`. The name is passed in a variable, because
- * pg_dump could read an argument as a connection string.
+ * Shell script that dumps one PostgreSQL database. Its arguments are those of `LOG_IN`, followed by the database name.
+ * pg_dump gets the name through PGDATABASE, because it could mistake an argument for a connection string.
  */
 export const DUMP_DATABASE = `${LOG_IN}
 export PGDATABASE="$1"
 exec pg_dump --no-password --create --no-tablespaces --lock-wait-timeout=600000 $restrict`
 
-/** Prints a tar archive of the files and folders that neither initdb nor the dump recreates. $1: data directory */
+/**
+ * Shell script that prints a tar archive of the files in the PostgreSQL data directory $1 that neither initdb nor the
+ * dump recreates.
+ */
 export const PACK_CONFIGURATION = `
 cd "$1" || exit
 set -- ./PG_VERSION
@@ -180,7 +186,7 @@ LC_ALL=C grep -anoE 'FROM stdin;$|^\\\.$|^-- (Data for Name: .*|load via partiti
 [ $? -le 1 ]`
 
 /**
- * The start of the scripts for a temporary server. It consumes four arguments.
+ * Shared prelude of the shell scripts that use a temporary PostgreSQL server. It consumes four arguments.
  * $1: data directory, $2: private folder for the socket, $3: version or empty, $4: superuser
  */
 const SCRATCH = `${TOOLS}
@@ -199,7 +205,10 @@ load() {
 }
 `
 
-/** Creates a data directory and starts a server on it. $1: libraries to preload, $2: database of pg_cron, others: for initdb */
+/**
+ * Shell script that creates a PostgreSQL data directory and starts a server on it.
+ * $1: libraries to preload, $2: database of pg_cron, other arguments: passed to initdb
+ */
 export const START_SERVER = String.raw`${SCRATCH}
 libraries=$1 cron_database=$2
 shift 2
@@ -242,7 +251,10 @@ esac
 # With the empty search path of pg_dump, an index fails if its function uses unqualified names, as earthdistance does in Immich.
 load sed "1,/^-- Data for Name: /{/^SELECT pg_catalog.set_config('search_path', '', false);$/d;}"`
 
-/** Checks the indexes if amcheck is installed, reads every table, and prints `[name, rows]` for each. $1: database */
+/**
+ * Shell script that checks the restored PostgreSQL database $1. It reads every table and prints its name and row count.
+ * It also checks the indexes if the amcheck extension is available.
+ */
 export const CHECK_DATABASE = String.raw`${SCRATCH}
 export PGDATABASE="$1"
 sql <<'SQL'
@@ -264,7 +276,10 @@ FROM ${USER_RELATIONS} AND c.relkind = 'r'
 \gexec
 SQL`
 
-/** Shuts the server down and writes its files to disk. $1: `off` if the superuser may not log in */
+/**
+ * Shell script that shuts down the temporary PostgreSQL server and flushes its files to disk. If $1 is `off`, it first
+ * disables the superuser's login.
+ */
 export const STOP_SERVER = `${SCRATCH}
 [ "$1" != off ] || sql -c 'ALTER ROLE CURRENT_USER NOLOGIN' || exit
 kill -INT "$(head -n 1 "$PGDATA/postmaster.pid")" || exit
@@ -280,7 +295,10 @@ initdb --sync-only >/dev/null`
 export const UNPACK_CONFIGURATION = `
 cd "$1" && rm -f postgresql.conf pg_hba.conf pg_ident.conf && tar -xf -`
 
-/** Stops the server if it still runs. $1: data directory, $2: private folder for the socket */
+/**
+ * Shell script that stops the temporary PostgreSQL server if it is still running.
+ * $1: data directory, $2: private folder for the socket
+ */
 export const CLEAN_UP = `
 if [ -e "$2/log" ] && [ ! -e "$2/status" ] && kill -QUIT "$(head -n 1 "$1/postmaster.pid")"; then
   for _ in $(seq 300); do

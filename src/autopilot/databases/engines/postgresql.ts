@@ -40,7 +40,7 @@ const SETTINGS = z.object({
 })
 type Settings = z.infer<typeof SETTINGS>
 
-/** Runs a script that starts with `LOG_IN`. */
+/** Runs a shell script that begins with the PostgreSQL login code (`LOG_IN`). */
 type RunLoggedIn = (script: string, args?: readonly string[], outputFile?: string) => Async<string>
 
 export const postgresql: Engine = {
@@ -140,8 +140,8 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
       yield* readDump(file, shell).mapErr(blameDump)
     }
 
-    // A data directory must be created with the original major version. A dump of a remote server is loaded only as a
-    // test, so any version will do.
+    // Restoring a data directory needs the original major version of PostgreSQL. A dump of a remote server is only
+    // loaded as a test, so any version will do.
     const version = settings.origin === 'directory' ? settings.version : ''
     const run = (script: string, args: readonly string[], inputFile = ''): Async<string> =>
       shell.run(script, {args: [dataPath, socketFolder, version, settings.superuser, ...args], inputFile})
@@ -227,7 +227,8 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     } else if (text === 'FROM stdin;') {
       if (isInSection) firstRow = line + 1
     } else if (text === '-- load via partition root') {
-      // Do not count rows that are loaded through the partition root, because they may end up in another partition.
+      // PostgreSQL loads these rows through the parent of a partitioned table, so they may end up in another partition.
+      // Do not count them for this table.
       table = undefined
     } else {
       const [, name, schema] = /^-- Data for Name: (.*); Type: TABLE DATA; Schema: (.*); Owner: /s.exec(text) ?? []

@@ -15,7 +15,7 @@ const BATCH_LENGTH = 2 ** 20
 
 /** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
 export interface FileListWriter {
-  /** The parser that receives the tar stream and produces the entries of the list. */
+  /** The tar parser that lists the archive's files. Write the tar stream to it. */
   readonly listing: TarListing
   /** Finishes writing the file list and returns its checksums. Call it after `listing.end`. */
   finish(): Promise<Checksums>

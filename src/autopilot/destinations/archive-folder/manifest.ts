@@ -112,9 +112,8 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // Build an ID that is the same for one file seen through two mounts, but differs between copies of the file. The
-  // random nonce differs between copies made by the autopilot. The ctime differs for copies made by other programs. On
-  // filesystems with coarse timestamps, such as FAT, the disk ID is added.
+  // Build an ID that recognizes the same archive file under two mount points, but differs for a copy of the file.
+  // Copies have a different nonce or ctime. Where timestamps are too coarse for that, as on FAT, add the disk ID.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {

@@ -160,8 +160,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // When the consumer fails, `Readable.from` throws that error into the generator it reads from. This extra generator
-  // takes the error, so that it is not mistaken for a read error.
+  // Wrap the chunks in a second generator. If the consumer fails, `Readable.from` throws its error into this wrapper
+  // instead of the original generator, where it would look like a read error.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

@@ -14,8 +14,8 @@ export interface Seal {
   readonly bytes: number
   readonly blocks: string[]
   /**
-   * If true, each block checksum also covers the preceding blocks, so that one pass also yields the file's checksum.
-   * Absent in older backups.
+   * If true, each block's checksum covers the file from its start to the end of that block. The last one is then the
+   * checksum of the whole file. Absent in older backups.
    */
   readonly cumulative?: boolean | undefined
 }

@@ -40,8 +40,8 @@ interface Pending extends Draft, Checksums {
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
   /**
-   * Checksums of the archive's file list, once that list is complete. For a copied archive, the list is built while the
-   * copy is verified.
+   * Checksums of the file that lists the archive's contents. Undefined until that list is complete, which for a copied
+   * archive is only after verification.
    */
   readonly fileList?: Checksums | undefined
 }

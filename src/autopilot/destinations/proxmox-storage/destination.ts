@@ -19,7 +19,7 @@ export const proxmoxStorage: DestinationKind = {
 }
 
 function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
-  // A destination object may live for hours, so each operation queries the cluster again unless it is part of a batch.
+  // This destination may stay open for hours, so cache the cluster's responses only within one batch of operations.
   const context = (batch?: object): StorageContext => ({...opened, reads: ClusterReads.of(opened.pve, batch)})
   return {
     accepts: ['native'],

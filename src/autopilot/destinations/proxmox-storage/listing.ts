@@ -38,11 +38,11 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const location = yield* locate(context, known)
     const {guest, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
-    // If the guest or the state database was lost, the only backups left may be those of an earlier guest with the same
-    // service name. List them in that case.
+    // If the guest has no backups, also list those with the same service name but another VMID. After losing the guest
+    // or the state database, they may be the only backups left.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
-    // Only the primary destination searches other storages. For a copy destination, the search would find the
-    // originals.
+    // Search all storages for backups only when listing the primary destination. A copy destination would mistake the
+    // original backups for its copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
     const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
@@ -72,8 +72,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // Tolerate an undetermined primary storage here. The storage may depend on the guest's node, which is unknown once
-    // the guest is deleted.
+    // The storage for a deleted guest may be unknown, because it can depend on the guest's node. For the primary
+    // destination, that is not an error.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
     return ok({
@@ -151,8 +151,8 @@ function checkVisible({autopilot, reads, service}: StorageContext, storage: stri
 }
 
 /**
- * Lists the backups whose notes name the service but that have another VMID. With `isEverywhere`, also lists its
- * backups on other storages.
+ * Lists the service's backups that were made under a different VMID, recognized by the service name in their notes.
+ * With `isEverywhere`, also lists the service's backups on other storages.
  */
 function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
   const {reads, service} = context

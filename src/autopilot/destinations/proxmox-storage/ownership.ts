@@ -21,8 +21,8 @@ export interface Ownership {
 }
 
 /**
- * How many saved guest configurations one listing may request to find out which guest each backup belongs to. The next
- * listing continues with the remaining backups.
+ * Maximum number of backups whose guest configuration is read in one listing, to check which guest they belong to. The
+ * next listing checks the rest.
  */
 const MAX_CONFIG_READS = 32
 
@@ -41,8 +41,8 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // A run makes only one backup per storage, and none of a deleted guest. If another volume has the same run ID in its
-  // notes, someone copied the notes, so do not trust it.
+  // Recognize this installation's backups by the run ID in their notes. Reject an ID that is already recorded, because
+  // a run makes only one backup per storage, so the notes must have been copied. Reject all if the guest was deleted.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -56,8 +56,8 @@ export async function ownershipOf(
 }
 
 /**
- * Returns the guest configuration that unknown backups are compared with to see whether they are of the same guest. The
- * configuration in a known backup is preferred over the live one, because the VMID may have been reused.
+ * Returns a configuration that identifies the service's guest, for comparison with unrecognized backups. Prefers the
+ * one in a known backup, because the VMID may now belong to another guest.
  */
 async function referenceConfig(
   context: StorageContext,
@@ -76,8 +76,8 @@ async function compareConfigs(
 ): Promise<Ownership> {
   const {state} = context.autopilot
   const [type] = guestSelector(context.service)
-  // Remember which backups belong to other guests, because the catalog does not record those. This cache is discarded
-  // when the guest's identity changes.
+  // Cache the list of backups that belong to other guests, so that they are not checked again. The cache is discarded
+  // if the service's guest is replaced.
   const key = `foreign volumes ${context.name}`
   const identity = identityOf(type, reference)
   const stored = state.rootId(key) ?? identity

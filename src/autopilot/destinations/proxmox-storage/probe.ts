@@ -22,11 +22,10 @@ const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\
 const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
 /**
- * Tests whether a Proxmox Backup Server is immutable by asking it to delete a snapshot that does not exist. The server
- * checks privileges before existence (see `delete_snapshot` in proxmox-backup). Overwriting needs no test, because the
- * server never allows it.
- * Only a refusal by the backup server counts, because root on a Proxmox VE node can bypass the node's own checks. Fails
- * with `not-supported` for other storage types.
+ * Tests whether a Proxmox Backup Server refuses deletions, by asking it to delete a snapshot that does not exist. This
+ * is safe, and works because the server checks privileges first (see `delete_snapshot` in proxmox-backup).
+ * A refusal by the Proxmox VE node does not count, because root on the node can bypass it. Overwriting is not tested,
+ * because the server never allows it. Fails with `not-supported` for other storage types.
  * @param stored an existing backup. The test uses its backup group, because users may prune only the groups they own.
  */
 export function probeStorage(context: StorageContext, stored: Receipt): Async<ProbeResult> {

@@ -25,7 +25,10 @@ export interface StorageContext extends Target {
   readonly reads: ClusterReads
 }
 
-/** A complete backup whose notes name the service. Anyone who may back up a guest can write such a note. */
+/**
+ * A complete Proxmox backup that has the service name in its notes. The notes are not proof of origin, because anyone
+ * who may back up a guest can write them.
+ */
 export interface MarkedVolume extends Backup {
   readonly run: string
 }
@@ -66,8 +69,8 @@ export function storageOf(
 }
 
 /**
- * During a recovery after a break-in, returns the VMID that the guest had before. Its backups on an immutable storage
- * are then found by VMID, because their notes may be forged. Otherwise returns undefined.
+ * Returns the VMID that the guest had before a break-in. The recovery uses it to find backups, because an intruder may
+ * have changed their notes. Undefined unless recovering from a break-in with an immutable storage.
  */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
@@ -134,8 +137,8 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Identify a backup by its file name and notes. Both are the same if two storages mount the same share. A real copy
-  // has different notes, because they name the copy's storage.
+  // Identify a backup by its file name and notes. This detects two storages that mount the same share. A real copy has
+  // different notes, because they include the storage name.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A sync job preserves the name and notes of a backup, so only the datastore distinguishes the copy from the
   // original.

@@ -14,7 +14,7 @@ import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checke
  */
 const MAX_LISTING_BYTES = 2e10
 
-/** The reason why the changed files of a local restic repository are being verified. */
+/** The event that triggered a verification of a local restic repository's changed files. */
 type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
@@ -69,7 +69,7 @@ export function check(checked: CheckedRepository, data: Selection, isUrgent = fa
     }
 
     memory.recordDamage(cause)
-    // Damage that was found earlier may be in packs that this check did not read.
+    // This check read only part of the repository, so search all files for the damage that was found earlier.
     const earlier = hadDamage && data !== 'all' ? yield* folder.findDamaged(yield* folder.scan()) : []
     yield* repair(checked, folder, [...earlier, ...(yield* damagedFiles(folder, stderr))])
     memory.damage = 'no'
@@ -89,7 +89,7 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     const isListing = occasion === 'listing'
     const {fileCount, readUntil} = memory.lastScan
     const files = yield* folder.scan()
-    // Someone may have put intact packs back, for example from another copy of the repository.
+    // The user may have repaired the repository by replacing damaged pack files, for example from a copy.
     const mayBeRestored =
       isListing &&
       folder.damagedSnapshots().size > 0 &&
@@ -102,8 +102,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
       return ok([])
     }
 
-    // Do not count snapshot files when checking for deleted files. Every backup deletes one, because changing a
-    // snapshot's tags replaces its file.
+    // Ignore restic's snapshot files when looking for deleted files. restic deletes one in every backup, when the
+    // snapshot's tags are changed.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
     // Count overwritten files as still present. They have a new ctime, so they would otherwise be mistaken for deleted

@@ -32,8 +32,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
     const existing = yield* repository.recentSnapshots()
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
-    // Remove snapshots that look like the one being copied. Otherwise restic would skip the copy, even if they are
-    // damaged or forged. An append-only server refuses the removal, so the copy is also verified afterwards.
+    // restic skips a copy if the destination already has a matching snapshot, even a damaged or forged one. So remove
+    // such snapshots first. An append-only server refuses that, so the copy is also verified afterwards.
     const similar = existing.filter((other) => isSimilar(other, original))
     await repository.forget(similar.map(({id}) => id))
 

@@ -18,7 +18,7 @@ const MAX_LIST_BYTES = 2 ** 24
 const RESERVE = 'homelab.reserve'
 const LOCKS_BYTES = 2 ** 16
 
-/** A pack, index or snapshot file. Its name is its SHA-256. */
+/** A restic pack, index or snapshot file. Its name is the SHA-256 of its contents. */
 export interface StoredFile {
   readonly id: string
   readonly kind: 'data' | 'index' | 'snapshots'
@@ -51,7 +51,7 @@ export class RepositoryFolder {
     return path.join(this.root, ...this.subfolders)
   }
 
-  /** The folder for damaged files, which `setAside` creates. */
+  /** The subfolder of a repository into which damaged files are moved. */
   get damagedPath(): string {
     return path.join(this.path, DAMAGED)
   }
@@ -92,8 +92,8 @@ export class RepositoryFolder {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
-        // Use random data, which takes space even on a compressing filesystem. Reserve twice the size, to allow for a
-        // growing index.
+        // Fill the file that reserves disk space with random data, which the filesystem cannot compress. Make it twice
+        // the required size, because restic's index will grow.
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
       })
     })

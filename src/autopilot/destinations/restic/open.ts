@@ -12,7 +12,7 @@ import {Queue} from './queue.js'
 import {CheckCache} from './read-back/cache.js'
 import {Repository, type RepositoryLocation} from './repository.js'
 
-/** An existing repository, with the checks that run once per `Autopilot` instance. */
+/** An open restic repository, together with its integrity checks. */
 export interface OpenRepository {
   readonly repository: Repository
   readonly integrity: Integrity
@@ -21,8 +21,8 @@ export interface OpenRepository {
 }
 
 /**
- * Stored as the expected repository ID after `backup adopt` found no repository at a remote address. It matches any
- * repository until the first backup creates one.
+ * A wildcard for the expected repository ID. `backup adopt` stores it if the remote repository does not exist yet. The
+ * first backup replaces it with the real ID.
  */
 const ANY_REPOSITORY = ''
 
@@ -81,8 +81,8 @@ export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation)
 }
 
 /**
- * Accepts the disk or remote repository now found at the address as the replacement for the previous one. Fails like
- * `adoptFolder` or `Restic.run`.
+ * Accepts the disk or remote repository that is now at a destination's address, after the user has replaced the old
+ * one. Fails like `adoptFolder` or `Restic.run`.
  */
 export function adoptRepository(autopilot: Autopilot, destination: DestinationSettings, address: string): Async<void> {
   return safeTry(async function* () {

@@ -61,7 +61,8 @@ export function listFiles(reading: SnapshotRead, query?: FileQuery): Async<reado
   if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
   const {add, files} = fileCollector(query)
 
-  // Include the directories above the snapshot's paths in a shallow listing. Their parents would otherwise look empty.
+  // Make a non-recursive listing include the parent directories of the backed-up paths. Otherwise, browsing from `/`
+  // would show an empty folder.
   const roots = query?.isShallow ? ['/'] : [...record.paths, METADATA_FOLDER]
   function onNode(node: Node): void {
     const entry = entryOf(node, roots)
@@ -105,8 +106,8 @@ function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): Async
 }
 
 /**
- * Decides whether a read failed because of damage, and records the damage.
- * @param target the folder that restic wrote to, which may be at fault instead
+ * Decides whether a failed read of a restic snapshot means that it is damaged, and records any damage.
+ * @param target the folder that restic was restoring to, which may have caused the error instead
  */
 function explain(
   {integrity, onDamage, record, repository}: SnapshotRead,
@@ -116,8 +117,8 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // restic's messages for damage vary by version. So suspect the backup for any error that does not mention the
-      // folder being restored to.
+      // restic's error messages for a damaged backup vary by version. So treat any error as possible damage, unless it
+      // mentions the folder being restored to.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is

@@ -41,7 +41,7 @@ export class Repository {
   readonly folder: RepositoryFolder | undefined
   #canLock: Promise<boolean> | undefined
   #snapshots: readonly SnapshotRecord[] | undefined
-  /** The snapshot files of a local repository when `#snapshots` was cached, with their ctimes. */
+  /** The ctime of each snapshot file in a local repository, as of the time when the snapshot list was cached. */
   #files = new Map<string, number>()
   readonly #batches = new WeakSet<object>()
   readonly #listings = new Queue()
@@ -86,8 +86,8 @@ export class Repository {
   }
 
   /**
-   * Skips the test for whether the credentials are read-only. Call it before writing, because a write fails with
-   * read-only credentials anyway.
+   * Assumes that the repository's credentials allow writing, instead of testing that. The test is pointless before a
+   * write, which would fail anyway with read-only credentials.
    */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
@@ -129,15 +129,15 @@ export class Repository {
 
   /**
    * Replaces the tags of a snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
-   * The new snapshot file is not read, and anyone who can write to a local repository could have swapped it. The caller
-   * must therefore record the expected signature together with the ID.
+   * The new snapshot is not verified, and anyone with write access to a local repository could have replaced it. So the
+   * caller must record the expected signature together with the new ID.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // Record which snapshots exist before retagging. Otherwise the new snapshot could be confused with a damaged
-        // older copy that has the same contents, time and tags.
+        // Retagging creates a new snapshot. List the existing snapshots first, so that the new one is not confused with
+        // a damaged older copy that looks the same.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
@@ -186,7 +186,7 @@ export class Repository {
     return this.restic.run(['prune', '--max-repack-size=0']).map(() => undefined)
   }
 
-  /** Makes the index match the packs that exist. */
+  /** Rebuilds restic's index from the pack files that exist. */
   rebuildIndex(options: readonly string[] = []): Async<void> {
     const {restic} = this
     return safeTry(async function* () {

@@ -12,7 +12,7 @@ export const idSchema = z.string().check(z.regex(/^[\da-f]+$/))
 export const snapshotSchema = z.object({
   id: idSchema,
   time: z.string().check(z.refine((text) => !Number.isNaN(Date.parse(text)))),
-  /** Checksum of all files. */
+  /** The ID of the snapshot's root tree, which is a checksum over all its files. */
   tree: z.string(),
   hostname: z.optional(z.string()),
   tags: z.optional(z.array(z.string())),
@@ -49,8 +49,8 @@ export const CHECKPOINT = 'homelab-checkpoint'
 
 const SIGNATURE = 'signature'
 /**
- * The tag of a snapshot that was signed before its contents were uploaded. Its value is random, so that no two uploads
- * have the same signature.
+ * The tag that marks a restic snapshot as signed before its upload. The tag has a random value, so that every upload
+ * gets a different signature.
  */
 const PRESIGNED = 'presigned'
 /**
@@ -148,7 +148,10 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
   return key === undefined ? tags : [...tags, `${SIGNATURE}=${key.sign(manifestOf(snapshot, tags))}`]
 }
 
-/** Like `withSignature`, for a snapshot that does not exist yet. The signature cannot cover its contents: see `isContested`. */
+/**
+ * Signs the tags of a snapshot before it is uploaded. Such a signature cannot cover the snapshot's contents, so
+ * `isContested` checks that it was not reused.
+ */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
   tags: readonly string[],
@@ -158,9 +161,8 @@ export function signedInAdvance(
 }
 
 /**
- * True if a snapshot's signature also appears on a snapshot with different contents. A signature made before the upload
- * does not cover the contents, so someone with the password can reuse it. The reuse is detectable, because the original
- * cannot be deleted from an immutable repository.
+ * True if two snapshots with different contents have the same signature, so that one of them is forged. This is
+ * possible only for signatures made before the upload, which do not cover the contents.
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
@@ -172,8 +174,8 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // Do not trust a snapshot that restic derived from another one. `restic repair snapshots` and `restic rewrite` remove
-  // data but keep the tags, so a signature that does not cover the contents would still be valid.
+  // Distrust a snapshot that was signed before its upload and later modified by `restic rewrite` or `restic repair
+  // snapshots`. These commands remove data, but such a signature stays valid.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
@@ -208,15 +210,15 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
 
 function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
   if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
-  // Snapshots from old versions of homelab have no `summary` tag, only a `parts` tag that lists what they contain. The
-  // oldest have neither, so use their paths.
+  // Older snapshots list their contents in a `parts` tag instead of the `summary` tag. If both tags are missing, use
+  // the snapshot's paths.
   const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
   return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
 }
 
 /**
- * Encodes a backup's summary as tags, shortening it until it fits on a command line. Findings are cut last, because
- * they record which backups must be kept from deletion.
+ * Encodes a backup's summary as restic tags, shortened to fit on a command line. Reported problems are dropped last,
+ * because they record which backups must not be deleted.
  */
 function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
   let summary: Summary = defined({baselines, components, findings, warnings})

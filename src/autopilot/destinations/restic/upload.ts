@@ -51,8 +51,8 @@ export function beginUpload(
     const service = target.service.name
     repository.assumeWritable()
     repository.folder?.keepReserve()
-    // When resuming a copy, rebuild the index, so that restic does not upload the already transferred packs again. An
-    // append-only server refuses this and the following cleanup, which does no harm.
+    // When resuming a copy, rebuild the repository index so that restic does not upload the same data again. An
+    // append-only server refuses this, which is harmless.
     if (options.isResumed && options.original !== undefined) await repository.rebuildIndex()
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
@@ -62,8 +62,8 @@ export function beginUpload(
       )
     await repository.forget(abandoned.map(({id}) => id))
     yield* integrity.prepareWrite()
-    // Do not replace a copy while the repository is damaged. The new copy would refer to the same damage, and the old
-    // one may still be partly readable.
+    // Do not replace a damaged snapshot until the repository is repaired. The replacement would reuse the same damaged
+    // data, and the old snapshot may still be partly readable.
     if (options.replaces !== undefined) yield* integrity.requireIntact()
     return ok(upload(opened, target, autopilot, label, options))
   })
@@ -89,7 +89,7 @@ function upload(
     transferOptions: transferOptions(target),
     uncommitted,
   }
-  /** The stored snapshot. `draft` is absent if the snapshot was stored with its signature. */
+  /** The snapshot that this upload has written. `draft` is set if the snapshot still has to be signed. */
   let stored: {record: SnapshotRecord; readonly draft?: Draft; readonly wasPresent?: boolean} | undefined
 
   function write(payload: Payload): Async<WrittenData> {
@@ -129,8 +129,8 @@ function upload(
     const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
       const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
-      // If the service was backed up through the staging folder before, keep doing so. Switching to direct reads would
-      // make restic read all files again.
+      // If the previous backup copied the files to a staging folder first, do the same now. Reading them from a
+      // different path would make restic read all files again.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
@@ -153,8 +153,8 @@ function upload(
       if (stored === undefined) return fail('unexpected', `no backup data was written for ${service}`)
       const {draft} = stored
       yield* integrity.readBack()
-      // If the destination already had the snapshot, check it now, because `restic copy` skipped it without checking
-      // that its data is complete.
+      // `restic copy` skips a snapshot that the destination already has, without checking that its data is complete. So
+      // check such a snapshot here.
       const damage = stored.wasPresent ? yield* integrity.checkSnapshot(stored.record.id) : undefined
       if (damage !== undefined) return fail('check-failed', damage.message)
 
@@ -203,13 +203,13 @@ function upload(
     const replaced = others.filter(({id}) => id === replaces?.id)
     const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
     await repository.forget([...replaced, ...checkpoints].map(({id}) => id))
-    // Recheck damaged older snapshots. They are complete again if the new snapshot has stored their lost data.
+    // Check older damaged snapshots again. They share data with the new snapshot, so its upload may have repaired them.
     const damaged = integrity.damagedSnapshots()
     for (const {id} of others) if (id !== replaces?.id && damaged.has(id)) await integrity.checkSnapshot(id)
   }
 
   async function close(): Promise<void> {
-    // Forget the failed snapshots without pruning, so that another attempt can reuse their data.
+    // Remove the snapshots of a failed upload, but do not prune their data, so that the next attempt can reuse it.
     if (repository.checkMarker().isOk()) await repository.forget([...uncommitted])
     uncommitted.clear()
   }

@@ -13,7 +13,7 @@ const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
 export interface AllowedResources {
   /** The folder with the files of the guest. */
   readonly folder: string
-  /** The firmware files of the original, which may be outside of the usual folders. */
+  /** The firmware files that the original VM uses. They are allowed even outside the standard firmware folders. */
   readonly firmware: readonly string[]
   /** True for a temporary VM in a restore test, which gets neither network interfaces nor a display. */
   readonly isIsolated: boolean
@@ -38,7 +38,7 @@ function isOwn(path: string | null | undefined, {folder}: AllowedResources): boo
 }
 
 function isFirmware(path: string | null | undefined, {firmware}: AllowedResources): boolean {
-  // Without a path, libvirt chooses the firmware.
+  // An empty firmware path is safe, because libvirt then chooses the firmware itself.
   if (!path || firmware.includes(path)) return true
   return path === posix.normalize(path) && FIRMWARE_FOLDERS.some((folder) => isWithin(path, folder))
 }
@@ -68,7 +68,7 @@ const RULES = new Map<string, Rule>([
     (nvram, allowance) => isOwn(nvram.textContent, allowance) && isFirmware(attribute(nvram, 'template'), allowance),
   ],
 
-  // The emulator element is safe, because the emulator in a backup is always replaced by the host's.
+  // Any `<emulator>` path is safe, because a restore always replaces it with the host's own emulator.
   ...rules('devices/', always, 'emulator controller memballoon video tpm'),
   ...rules('devices/', 'contents', 'panic hub sound iommu'),
   ['devices/disk', ofType('file')],
@@ -96,7 +96,8 @@ const RULES = new Map<string, Rule>([
     (source, allowance) => isOwn(attribute(source, 'path'), allowance),
     'serial/source console/source',
   ),
-  // The guest agent's channel is safe without a source, because libvirt then keeps its socket private.
+  // Allow the guest agent's channel. It may not have a `<source>` path, so libvirt creates its socket in a private
+  // folder.
   [
     'devices/channel',
     (channel) => hasType(channel, 'unix') && attribute(find(channel, 'target'), 'name') === AGENT_CHANNEL,
@@ -117,11 +118,12 @@ const DEVICE_DETAIL = /^devices\/[^/]+\/(?:address|alias|boot)$/
 /** Checks a VM's XML definition against the allow list, and returns the outermost elements that are not allowed. */
 export function forbiddenElements(parent: Element, allowance: AllowedResources, parentPath = ''): Element[] {
   return childrenOf(parent).flatMap((element) => {
-    // The images of a backing chain are nested in each other, and all have the same rules.
+    // `<backingStore>` elements can be nested to any depth. Apply the same rules at every level.
     const path = parentPath.replace(/backingStore\/$/, '') + element.nodeName
     const rule = DEVICE_DETAIL.test(path) ? always : RULES.get(path)
     if (rule === 'contents') return []
-    // libvirt reads `x:type` as `type`, so a prefix could hide an attribute from the rule.
+    // Reject XML attributes with a namespace prefix. libvirt treats `x:type` as `type`, so a prefix could bypass the
+    // allow list.
     const hasPrefix = [...element.attributes].some(({name}) => name.includes(':'))
     return hasPrefix || rule?.(element, allowance) !== true
       ? [element]

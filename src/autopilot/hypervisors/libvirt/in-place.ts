@@ -27,9 +27,8 @@ const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
 
 /**
- * Returns the restorer that writes a libvirt VM's files to a folder, or over the originals. The XML definition is
- * restored as a file and then loaded into libvirt. Before that, the current definition is saved to the same path, so
- * that `--undo` can bring it back.
+ * Returns the restorer that writes a libvirt VM's files to a folder, or over the originals. The VM's XML definition is
+ * treated as one of these files, so that `--undo` can bring the previous definition back.
  */
 export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   const domain = domainOf(service, autopilot.programs)
@@ -140,8 +139,9 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // Unraid's VM share is missing while the array is stopped. Allow the VM's folder rather than the share itself: the
-    // share may be a symbolic link, and a restore follows links only in the parents of an allowed folder.
+    // Allow restoring into the VM's own folder in Unraid's VM share, if the share exists (it does not while the array
+    // is stopped). Allowing the whole share would not work if it is a symbolic link, because a restore follows only
+    // links above an allowed folder.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -160,9 +160,9 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
 }
 
 /**
- * Fails with `refused` if a restore would overwrite the files of another libvirt VM. This also protects a VM that was
- * renamed, which looks deleted but may be running.
- * @param own the current files of the VM to restore, which it may share with others
+ * Fails with `refused` if a restore would overwrite the files of another libvirt VM. It also fails if the backed-up VM
+ * has been renamed, because it may still be running under its new name.
+ * @param own the current files of the VM to restore, which other VMs may share
  */
 function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
   return safeTry(async function* () {

@@ -52,7 +52,10 @@ export interface Conversion {
   readonly moves: readonly FileMove[]
   /** The components of the original VM that are not in the backup. */
   readonly lacks: readonly string[]
-  /** The settings that were removed from the VM's definition, except for components that `lacks` already lists. */
+  /**
+   * The settings that were removed from the restored VM's definition. Components that are missing from the backup are
+   * listed in `lacks` instead.
+   */
   readonly removed: readonly string[]
 }
 
@@ -107,7 +110,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
     let below: Image | undefined
     for (const archived of chain.value.toReversed()) {
       const move = moveOf(archived, imageOf(archived).path, below)
-      // Two disks may share a base image, but only if they agree on its format and its backing image.
+      // Two disks may share a base image, but the backup must describe that image identically for both.
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
         return err(unusable(`disk ${disk.target} shares an image with another disk, but describes it differently`))
       moves.set(move.number, move)

@@ -17,9 +17,9 @@ import {convertDefinition, type Conversion, type FileMove, type NewGuest} from '
 import type {Domain, LibvirtHost} from './virsh.js'
 import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
 
-// A new VM is first defined without devices, and marked in its metadata as created by the autopilot. Its files are
-// written afterwards. This reserves the name, and lets a later run find the leftovers of a killed restore. Only VMs of
-// restore tests stay marked.
+// A restore first defines an empty placeholder VM, which reserves the name, and writes the VM's files afterwards. A
+// marker in the VM's metadata lets a later run clean up if the restore is killed. The marker is removed at the end,
+// except in restore tests.
 
 const MARK_NAMESPACE = 'urn:homelab:restore'
 const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`
@@ -52,7 +52,7 @@ export interface Mark {
 export function markOf(definition: Element): Mark | undefined {
   const mark = markElements(definition)[0]
   const folder = attribute(mark, 'folder')
-  // A VM that was renamed now belongs to the user, and must not be deleted.
+  // If the user has renamed a VM that the autopilot created, assume that they want to keep it.
   if (folder === undefined || posix.basename(folder) !== textAt(definition, 'name')) return undefined
   return {folder, run: attribute(mark, 'run')}
 }

@@ -9,7 +9,10 @@ const BACKING_FORMAT_EXTENSION = 0xe2_79_2a_ca
 const DATA_FILE_EXTENSION = 0x44_41_54_41
 const MAX_NAME_BYTES = 1023
 
-/** The header, its extensions and the name of the backing file are in the first cluster, which is at most this large. */
+/**
+ * How many bytes to read from the start of a qcow2 image to get its complete header. This is the maximum qcow2 cluster
+ * size.
+ */
 export const MAX_HEADER_BYTES = 2 ** 21
 
 export interface Qcow2Header {

@@ -77,8 +77,8 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
   }
 
   return {
-    // Ignore an unreachable host here, so that it does not block the restore tests of other services. The tests of its
-    // own VMs report the outage.
+    // Treat an unreachable host as having no test VMs, so that other services can still be tested. The restore tests on
+    // that host report the outage.
     list: (isSelected) =>
       list(isSelected).orElse((failed) => (failed.kind === 'unreachable' ? okAsync([]) : err(failed))),
     prepare,

@@ -5,7 +5,9 @@ import type {Component} from '../../settings/component.js'
 
 const BLOCK_BYTES = 512
 
-/** Checks the structure of the tar archive that a plugin exports, while it is streamed. It never expands holes. */
+/**
+ * Checks the structure of the tar archive that a plugin exports, while it is streamed. Sparse files are not expanded.
+ */
 export class ArchiveCheck {
   /** The size of the stream so far. */
   bytes = 0

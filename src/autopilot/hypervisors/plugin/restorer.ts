@@ -17,9 +17,9 @@ import {FEATURES, type PluginHost} from './host.js'
 import {shortHash} from './sandbox.js'
 import {importGuest} from './transfer.js'
 
-// A backup is imported as a guest with a temporary name, and renamed only after it is fully verified. The plugin
-// therefore never overwrites a guest. Temporary names are never reused, so the name saved in `progress.staged` always
-// refers to a complete import.
+// A restore first imports the backup as a guest with a temporary name, and renames that guest once it is verified. That
+// way, the hypervisor plugin never overwrites an existing guest. Each attempt uses a new temporary name, so
+// `progress.staged` never refers to a partial import.
 
 /** A name that is safe as a path segment and as an argument, because the plugin will use it as both. */
 const NEW_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/

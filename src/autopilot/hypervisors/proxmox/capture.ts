@@ -110,7 +110,7 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // No conflict if the other service's name matches several guests, because that service then backs up none of them.
+  // If the other service's name is ambiguous, that service backs up no guest at all, so there is no conflict.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} belongs to another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

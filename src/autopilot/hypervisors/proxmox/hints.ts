@@ -6,8 +6,8 @@ const NAMES_COMMAND = /\b(?:homelab|pct|qm|qmrestore|restic) /
 const MORE_OPTIONS = 'For more options, restore the archive directly: homelab proxmox backup restore --help'
 
 /**
- * Adapts an error hint from `proxmox backup restore` for the autopilot, by replacing sentences that suggest flags it
- * does not have.
+ * Removes the sentences from an error hint that suggest flags the autopilot does not have. Such hints were written for
+ * the `proxmox backup restore` command.
  */
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []

@@ -14,9 +14,9 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The only raw LXC option that a container keeps in a restore test. Proxmox VE applies the ID map while it extracts the
- * files, so removing the map afterwards would leave them with wrong owners. With an API token, the map is neither
- * restored nor applied (pve-container, `create_vm`).
+ * The UID mapping is the only raw LXC option that a restore test keeps. Proxmox VE applies it while extracting the
+ * files, so removing it would leave them with the wrong owners. Restores with an API token ignore the mapping
+ * (pve-container, `create_vm`).
  */
 const ID_MAP = 'lxc.idmap'
 const DISK: Readonly<Record<GuestType, RegExp>> = {
@@ -51,7 +51,7 @@ export function isPassthrough(type: GuestType, key: string, value = ''): boolean
     : /^(?:dev\d+|hookscript)$/.test(key)
 }
 
-/** Returns the names of all options that `isPassthrough` selects. */
+/** Returns the names of the guest options that pass through a device, disk, folder or program of the node. */
 export function passthroughKeys(type: GuestType, config: Config): string[] {
   return Object.entries(asSavedValues(config)).flatMap(([key, value]) => (isPassthrough(type, key, value) ? key : []))
 }

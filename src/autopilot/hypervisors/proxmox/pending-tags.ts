@@ -17,8 +17,8 @@ export function pendingTags(tags: readonly string[]): Record<string, string> {
 }
 
 /**
- * Moves the pending tags of a container from its notes to its tags, and returns the container with its current tags.
- * Fails with the failure of the configuration request.
+ * Sets the tags that were stored in a container's notes when it was created, and returns the updated container. Fails
+ * if the API request fails.
  */
 export function applyPendingTags(pve: Pve, guest: Guest): Async<Guest> {
   return safeTry(async function* () {

@@ -15,7 +15,7 @@ import {StorageCheck} from '../../../services/storage/check.js'
 import type {Async} from '../../catalog/payload.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 
-/** The request caches of one cluster connection, one for each running pass over the services. */
+/** Caches a cluster's API responses, separately for each batch of operations. */
 class Batches {
   readonly reads = new WeakMap<object, ClusterReads>()
 }
@@ -115,10 +115,10 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. Backups whose notes do not name the service may be missing.
-   *
-   * Listing a large backup server in full can time out. The first guest is therefore listed on its own, which shows
-   * whether the storage responds. Later guests share one full listing, and are listed individually if that fails.
+   * Lists the backups of a service's guest on a storage. The list may omit backups that lack the service's name in
+   * their notes.
+   * Listing all backups on a large server can time out. So the first call lists only its own guest, which shows whether
+   * the storage responds. Later calls share one full listing, and fall back to one request per guest if that fails.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])

@@ -77,10 +77,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
   }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
 }
 
-/**
- * Deletes the diskless VM that a failed restore leaves behind. If the VM has disks, it is not such a leftover, and is
- * never deleted.
- */
+/** Deletes the empty VM that a failed restore leaves behind. As a safeguard, a VM that has disks is never deleted. */
 function deleteRemains({options, pve}: Attempt, guest: Guest): Async<unknown> {
   return safeTry(async function* () {
     const config = await pve.repository(GuestRepository).config(guest)

@@ -9,9 +9,9 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Returns the guests that cannot be restored with the current API login or over SSH. Returns undefined if the cluster
- * is unreachable. Opens at most one SSH connection per node. Offline nodes are skipped, because their guests would be
- * restored elsewhere.
+ * Returns the guests that could not be restored, because they need root access and neither the API login nor SSH
+ * provides it. Returns undefined if the cluster is unreachable. A guest on an offline node is checked against another
+ * node.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,
@@ -23,8 +23,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // Skip guests that the autopilot in its own container is not allowed to restore. The administrator restores those
-    // with their own login.
+    // A deployed autopilot may be configured not to restore some guests. Skip those, because the administrator restores
+    // them with their own login.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)

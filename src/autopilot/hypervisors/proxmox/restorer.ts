@@ -32,8 +32,8 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Replace the usual hint about setting up SSH, which does not apply when the autopilot runs in its own container on
-  // the cluster.
+  // Rewrites the error for settings that only root can restore. Its usual hint is to set up SSH, which does not help if
+  // the autopilot runs in its own container.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -88,8 +88,8 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
 }
 
 /**
- * Returns the pool for the restored guest, if the autopilot runs in its own container on the cluster. Fails with
- * `permission` if the config file does not allow the restore.
+ * Returns the resource pool to restore a guest into. Returns undefined unless the autopilot runs in its own container
+ * on the cluster. Fails with `permission` if the config file does not allow the restore.
  */
 function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: RestoreRequest): Async<string | undefined> {
   const {settings} = autopilot
@@ -182,8 +182,8 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // A restore started by an older homelab version recorded the uploaded Proxmox volume as the backup's ID. Use that
-    // volume directly, because the destination does not know the ID.
+    // When resuming a restore that an older homelab version started, the backup ID may be a Proxmox volume that was
+    // already uploaded. Restore from that volume directly.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

@@ -35,9 +35,9 @@ import {AgentlessVms} from './silent-vm.js'
 const MAX_TASKS = 1000
 const AGENT_ON = /^1\b|\benabled=1\b/
 const RESTORES: ReadonlySet<string> = new Set(Object.values(RESTORE_TASKS))
-/** Matches the options that an API token can restore, but only root@pam can remove. */
+/** Matches the guest options that only root@pam can remove, although an API token can restore a guest that has them. */
 export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
-/** Matches QEMU's errors on a node that has no memory for a second instance of the VM. */
+/** Matches the errors that QEMU prints if the node has too little free memory to start a VM. */
 const NO_MEMORY = /cannot allocate memory|out of memory|hugepage/i
 
 export interface RestoredTestGuest extends Guest {
@@ -104,8 +104,8 @@ export class TestGuests extends Service {
 
   /** Inspects the original guest, which may be stopped or deleted. */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // Unlike a VM, a container needs no guest agent. So expect commands to work in its restore test, even if the
-    // original is stopped and cannot be inspected.
+    // Assume that commands can be run in a container's restore test, even if the original is stopped. For a VM this is
+    // unknown, because it depends on the guest agent.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -264,8 +264,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // Blame the backup only if the start task itself failed, and not for lack of memory. Other failures mean that the
-    // node lacks something, such as an ISO image or a bridge.
+    // A failed start counts against the backup only if the Proxmox start task ran and failed, for a reason other than
+    // lack of memory. Earlier failures mean that the node lacks something, such as an ISO image or a bridge.
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))
@@ -300,8 +300,9 @@ export class TestGuests extends Service {
 }
 
 /**
- * True if a test VM can use live restore, which boots it while it is being restored. This needs a Proxmox Backup
- * Server. The VM must have no outside access except network cards, which the restore disconnects.
+ * True if a restore test can boot the VM while its disks are still being restored (live restore). This needs a Proxmox
+ * Backup Server. The VM must also have no access to the host, such as passed-through devices. Network cards are
+ * allowed, because the restore disconnects them.
  */
 function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}

@@ -17,7 +17,7 @@ export interface VolumeFile {
   readonly volume: string
 }
 
-/** The commands that a file can be piped through on its node. */
+/** The filter commands through which a backup file can be piped on its Proxmox node. */
 export type Filter =
   | {readonly kind: 'from'; readonly start: number}
   | {readonly kind: 'prefix-checksum'; readonly bytes: number}
@@ -49,7 +49,10 @@ export function runOnNode(autopilot: Autopilot, node: string, command: NodeComma
   })
 }
 
-/** Runs single commands as root on the nodes, for restores that the login cannot do. */
+/**
+ * Returns a function that runs a command as root on a node. It is used for restores that the API login is not allowed
+ * to perform.
+ */
 export function nodeShell(autopilot: Autopilot): NodeShell {
   return (node, command) => runOnNode(autopilot, node, command)
 }
@@ -85,8 +88,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // Blame the consumer if it failed before the stream ended. If it failed afterwards, a truncated stream may be the
-    // real cause.
+    // If `sink` failed before the end of the stream, report its error. If it failed later, the cause may be a truncated
+    // stream, so check the reading program first.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

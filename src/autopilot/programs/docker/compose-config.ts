@@ -112,7 +112,7 @@ function unescaped(text: string): string {
 function mountsOf({volumes = []}: ComposeConfig['services'][string]): ConfiguredMount[] {
   return volumes.flatMap((mount) => {
     if (typeof mount === 'string') {
-      // A mount that consists only of a target is an anonymous volume.
+      // In Compose, a mount with a target but no source is an anonymous volume.
       const [source = '', target, mode = 'rw'] = mount.split(':')
       return target === undefined ? [] : {source, target, mode}
     }
@@ -129,8 +129,9 @@ function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): str
 }
 
 /**
- * Returns a Compose override file that resolves relative bind mounts against `mountFolder`, or undefined if there are
- * none. Portainer stacks need this: their `env_file` is in Portainer's volume, but their bind mounts are on the host.
+ * Returns a Compose override file that makes relative bind mounts start at `mountFolder`. Returns undefined if there
+ * are no such mounts. This is needed for Portainer, which keeps a stack's files and its mounted data in different
+ * folders.
  */
 export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
   if (invocation.mountFolder === undefined) return undefined
@@ -145,9 +146,9 @@ export function mountOverride({services}: ComposeConfig, invocation: ComposeInvo
 }
 
 /**
- * Infers which Compose profiles were enabled, since no label records that. A profile counts as enabled if each of its
- * services has a container. Profiles with only finished one-off jobs are excluded, or each `docker compose up` would
- * rerun them.
+ * Infers which Compose profiles were enabled, because Docker does not record that. A profile counts as enabled if all
+ * its services have a container. A profile with only finished one-off jobs does not count, so that `docker compose up`
+ * does not rerun them.
  */
 export function enabledProfiles({services}: ComposeConfig, containers: readonly Container[]): string[] {
   const all = Object.entries(services)

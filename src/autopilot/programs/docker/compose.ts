@@ -96,8 +96,8 @@ export async function locateProject(
     const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // If only a Compose file with a default name is missing, assume that it was renamed to another default name. If
-    // that changes the mounts, a later check refuses to start the project.
+    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it was renamed to another,
+    // such as compose.yaml. A later check refuses to start the project if its mounts have changed.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -193,8 +193,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Remember the previous mounts of Compose services that have no container now. This code may run in the middle of
-  // `docker compose down`, when only some containers are left.
+  // Keep the saved mounts of Compose services whose containers are gone, because `docker compose down` may be removing
+  // them right now.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

@@ -7,8 +7,8 @@ import type {ComposeInvocation, Container} from './compose-project.js'
 import {LABEL} from './containers.js'
 
 /**
- * The container label that stores the base folder for relative bind mounts, so that it is still known after the
- * autopilot recreates a project's containers.
+ * The container label that records the base folder of relative bind mounts. The autopilot sets it when it recreates a
+ * project's containers.
  */
 export const MOUNT_FOLDER_LABEL = 'homelab.mount-folder'
 
@@ -30,7 +30,7 @@ const PROBE = `for path; do
   printf '\\0'
 done`
 
-/** How Compose was called when it created a container. */
+/** The options with which Compose was run when it created a container. */
 export interface LabeledInvocation {
   /** The Compose options from the container's labels. `profiles` is always empty, because labels do not record them. */
   readonly invocation: ComposeInvocation
@@ -57,8 +57,8 @@ export function labeledInvocations(
 ): ResultAsync<LabeledInvocation[], Failure> {
   const read = (probe: Probe): LabeledInvocation[] =>
     containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
-  // First run the parser as if no path existed, only to collect the paths that it asks about. A single command on the
-  // host then checks them all.
+  // Check all paths on the host with a single command. To find out which paths are needed, first parse the labels with
+  // a stub that only collects them.
   const candidates = new Set<string>()
   read((path) => {
     candidates.add(path)
@@ -128,9 +128,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a management container such as Portainer, whose Compose paths refer to its own file system. Files in other
- * containers are never used, because a malicious one could supply a Compose file that the autopilot would start as
- * root.
+ * True for a container that manages Docker, such as Portainer. Only such containers are trusted as a source of Compose
+ * files, because the autopilot starts these files as root.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>
@@ -148,9 +147,8 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Infers the directory in which Compose v1 was run, because its labels store relative file paths as they were typed. It
- * works backwards from the project folder, which contains the first file. A placeholder stands in for each folder name
- * hidden by `..`.
+ * Infers the directory in which Compose v1 was run, which is needed to resolve the relative paths in its labels. Folder
+ * names that cannot be inferred, because the path contains `..`, become `_`.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')
@@ -165,8 +163,8 @@ function splitList(label = ''): string[] {
 }
 
 /**
- * Rebuilds a file list from a label that was split at commas. Compose does not escape commas in paths, so neighboring
- * entries are joined again if that gives an existing file.
+ * Returns the Compose files named in a comma-separated container label. A path may itself contain commas, so adjacent
+ * entries are joined if the result is an existing file.
  * @param locate returns the possible paths for a name
  */
 function resolveList(
@@ -188,8 +186,8 @@ function resolveList(
 }
 
 /**
- * Returns the candidate file names at one position of a comma-separated list. A name may itself contain commas, so
- * these are the entry alone, then joined with the next one, and so on.
+ * Returns the file names that could start at a position in a comma-separated list. Names may contain commas, so `a,b,c`
+ * gives `a`, `a,b` and `a,b,c`.
  */
 function namesAt(entries: readonly string[], start: number): string[] {
   const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)

@@ -35,9 +35,9 @@ for id; do
 done`
 
 /**
- * Returns the IDs of containers that are finished one-shot jobs. Exit code 0 is not enough, because a stopped server
- * has it too. A job must also have exited by itself within an hour, and must publish no port. If its image exposes a
- * port, it must not run the image's default command.
+ * Returns the IDs of containers that are finished one-shot jobs, as opposed to stopped servers. A job has exited by
+ * itself with code 0 within an hour, and publishes no port. A container that runs the default command of an image with
+ * an exposed port counts as a server.
  */
 export function finishedJobs(
   containers: readonly Container[],

@@ -35,7 +35,7 @@ export interface ParityCheck {
 }
 
 export interface ServerState {
-  /** Shares, containers and VMs exist only while the array is `started`. */
+  /** The state of the Unraid disk array. Shares, containers and VMs are available only while it is `started`. */
   readonly array: 'in maintenance mode' | 'started' | 'stopped'
   readonly disks: readonly Disk[]
   readonly parityCheck: ParityCheck
@@ -75,7 +75,7 @@ export function parseServerState(variablesText: string, disksText: string): Resu
 function diskOf(slot: string, values: IniSection): Disk {
   return {
     slot,
-    // `idSb` names the disk that is assigned to the slot, even if it is missing.
+    // Prefer Unraid's `idSb` field, because it identifies the slot's assigned disk even while that disk is missing.
     id: values.get('idSb') || (values.get('id') ?? ''),
     type: values.get('type') ?? '',
     status: values.get('status') ?? '',

@@ -11,14 +11,15 @@ import {applyPatch, splitList, type Settings, type Value} from '../../../domain/
 import type {SavedResource} from './saved.js'
 
 /**
- * Converts exported cluster resources to the input of the `apply` engine. Resources with the same ID are merged. List
- * settings keep the items that the new cluster already has.
+ * Converts exported cluster resources to the desired state that the `apply` command works with. Resources with the same
+ * ID are merged. Items are only added to lists such as firewall rules, never removed.
  */
 export function toDesired(resources: readonly SavedResource[]): Desired[] {
   const byKey = new Map<string, SavedResource>()
   for (const resource of resources) {
     const earlier = byKey.get(keyOf(resource))?.settings ?? {}
-    // When resources are merged, the first one wins for settings that are not lists.
+    // If two resources have the same ID, merge their list settings. For all other settings, keep the first resource's
+    // value.
     const settings = applyPatch(resource.settings, withItemsOf(resource.kind, earlier, resource.settings, 'last'))
     byKey.set(keyOf(resource), {...resource, settings})
   }

@@ -32,8 +32,8 @@ function managementBridge(interfaces: Interfaces, address?: string): string | un
 }
 
 /**
- * True if an interface carries the node's management traffic, because it is an underlying port or has the same VLAN
- * tag.
+ * True if the node's management connection uses this interface. That applies to the management interface, its
+ * underlying ports, and interfaces with the same VLAN tag.
  */
 function carriesManagement({address, interfaces}: TargetNode, name: string, settings: Settings | undefined): boolean {
   const tagOf = (other: string, values: Settings | undefined) => impliedByName(other)['vlan-id'] ?? values?.['vlan-id']
@@ -57,8 +57,8 @@ export function overlaps(first: string, second: string): boolean {
 }
 
 /**
- * Plans the network interfaces of the new nodes. Interfaces are only added, never changed. Guests keep their bridge,
- * except that those on the old management bridge move to the new one, or as `--map` specifies.
+ * Plans the network interfaces of the new nodes. Interfaces are only added, never changed. Guests on the old management
+ * bridge move to the new management bridge. Other guests keep their bridge. `--map` overrides both rules.
  */
 export class NetworkPlan {
   readonly mapping: NameMapping[] = []
@@ -71,8 +71,8 @@ export class NetworkPlan {
     private readonly nodes: NodeMap,
     private readonly chosen: ReadonlyMap<string, string>,
   ) {
-    // If several old nodes with the same interface are merged into one new node, prefer the settings of the old node
-    // that has the same name.
+    // Several old nodes may be recovered onto one new node. If their interfaces conflict, the old node with the same
+    // name as the new node wins.
     const isKept = (name: string) => Number(nodes.of(name).name === name)
     const oldNodes = [...new Set(ofKind(saved, 'interface').map(({id}) => nodeOf(id)))]
     for (const oldNode of oldNodes.sort((a, b) => isKept(b) - isKept(a))) {
@@ -213,8 +213,8 @@ export class NetworkPlan {
   }
 
   /**
-   * True if a network port is available for the bridge or bond `owner`. If the port is itself a bond or VLAN, its
-   * creation is planned too.
+   * Returns true if a network port is free to be added to the bridge or bond named `owner`. If the port is itself a
+   * bond or VLAN, this also adds the port to the interfaces to create.
    */
   private claim(oldNode: string, port: string, owner: string): boolean {
     const node = this.nodes.of(oldNode)

@@ -10,8 +10,8 @@ import {parseExport} from '../../../services/resource/stored-export.js'
 import type {Note} from './types.js'
 
 /**
- * An exported cluster resource, with its settings under their API names. Unlike the input of `apply`, it cannot request
- * a deletion, read a secret or start a guest.
+ * A resource from an export of the cluster's configuration, with its settings under their API names. It is safe to
+ * apply: it cannot delete anything, read a secret or start a guest.
  */
 export interface SavedResource extends ResourceId {
   readonly settings: Settings

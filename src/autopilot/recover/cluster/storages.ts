@@ -98,8 +98,8 @@ export async function planStorages(
     return isOnNode && hasPool && splitList(planned['content']).includes(content)
   }
 
-  // Chooses a replacement for a storage that is not usable on the new node. The ranking ignores free space and does not
-  // favor storages that the recovery has just created, so that a resumed run makes the same choice.
+  // Chooses a replacement for a storage that is not usable on the new node. A resumed recovery must make the same
+  // choice, so the ranking ignores anything that may have changed since, such as free space.
   function substitute(node: TargetNode, content: string): string | undefined {
     const isOld = ({storage}: StorageState) =>
       !storage.startsWith('local') && settingsOf(saved, 'storage', storage) !== undefined

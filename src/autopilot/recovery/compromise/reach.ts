@@ -10,8 +10,8 @@ import {accessTo} from '../access.js'
 import type {Locations} from '../locations.js'
 
 /**
- * A way in which an attacker may be able to delete the backups on an immutable destination, such as another login to
- * its server.
+ * A weakness that could let an attacker delete backups from an immutable destination, such as an SSH login to its
+ * server.
  */
 export interface Bypass {
   readonly reason: string
@@ -24,7 +24,8 @@ export interface Bypass {
  */
 export class BypassFinder {
   /**
-   * The variables and files of the rclone destinations, by name. Only these show which server an rclone remote uses.
+   * The rclone configuration of each rclone destination, by destination name. It is needed to find out which server
+   * stores the backups.
    */
   readonly #remotes = new Map<string, string>()
 
@@ -56,8 +57,8 @@ export class BypassFinder {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // If the destination's address is on this machine but the config file says that it is elsewhere, assume that the
-    // address is a tunnel.
+    // A destination with a local address is assumed to be reached through a tunnel if the config file says that it is
+    // at another site.
     const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))

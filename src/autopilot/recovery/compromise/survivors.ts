@@ -26,34 +26,33 @@ interface SurvivingReplica {
   readonly doubt?: string | undefined
 }
 
-/** A backup that would survive an attack, or the reason why a destination does not protect it. */
+/** The result of simulating an attack on one destination: a backup that would survive, or the reason why none would. */
 type Outcome = SurvivingReplica | {readonly problem: string}
 
 /**
- * A source of the config file for `recover` after an attack: a surviving recovery bundle that can be decrypted, or a
- * printed recovery kit that contains the config.
+ * A place from which `recover` can get the config file after an attack. This is either a recovery bundle stored with
+ * the backups, or a printed recovery kit.
  */
 interface RecoverySource {
   readonly name: string
-  /** The advice on how to update this recovery bundle or printed recovery kit. */
+  /** A hint that tells the user how to bring this recovery bundle or printed recovery kit up to date. */
   readonly update: string
   /**
-   * True if a printed recovery kit contains the credentials of the Proxmox storages, or gives access to a recovery
-   * bundle that does.
+   * True if the user can get the credentials of the Proxmox storages with a printed recovery kit, directly or through a
+   * recovery bundle.
    */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /**
-   * The copies (such as `db@usb`) that a recovery would know about from this config. Undefined if it was saved by an
-   * earlier version that did not record them.
+   * The backup copies (such as `db@usb`) that this saved config file defines. Undefined if an older version of homelab
+   * saved it.
    */
   readonly targets: readonly string[] | undefined
 }
 
 /**
- * Returns the backups that would survive if an attacker had root on this machine and used all of its credentials. The
- * services count as lost. A backup counts if it is out of the attacker's reach, and `recover` could find and open it
- * without this machine.
+ * Returns the backups that would survive if an attacker had root on this machine and used all of its credentials. A
+ * backup survives if the attacker cannot delete it, and `recover` can open it from another machine.
  */
 export async function survivorsOfCompromise(
   autopilot: Autopilot,
@@ -68,8 +67,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Folder destinations can be used for printing a recovery kit too. Such a kit includes the config file itself if
-  // backups on a backup server could outlive that folder.
+  // Choose which destinations to suggest for `recovery-kit --destination`. Folders qualify too, because their recovery
+  // kit includes the config file if that is needed to reach a backup server.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -142,8 +141,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
       name: 'the recovery kit',
       update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Only a standalone recovery kit, which does not point to a destination, is known to contain all current
-      // passwords.
+      // Assume that a recovery kit has all current passwords only if it is self-contained, rather than pointing to a
+      // backup destination.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -169,8 +168,8 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   const {catalog, settings, timing} = autopilot
   const {backup, name} = target.destination
   const {address = '', failure} = catalog.scan(target) ?? {}
-  // Only a disconnected local disk counts. An offline share or server does not protect against an attacker, because the
-  // stolen credentials work again once it is back.
+  // An offline destination is safe from an attacker only if it is a disconnected local disk. A network share or server
+  // can be attacked with stolen credentials once it is back online.
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(THIS_MACHINE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
@@ -181,7 +180,8 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (last !== undefined) outcomes.push({target, receipt: last, doubt: whyUnseen(autopilot, target)})
   const other = catalog.replicasOnOtherMedia(target).find((replica) => isUsable(assess(replica)))?.receipt
   if (other !== undefined) {
-    // Do not rely on a rotated disk that has not been connected for too long. It may have failed and been replaced.
+    // If the user swaps between several backup disks, do not rely on one that has been disconnected for too long. It
+    // may have failed and been replaced.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined

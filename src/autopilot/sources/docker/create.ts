@@ -25,7 +25,7 @@ export function createResources(
     for (const {definition, name} of networks.filter((network) => !existing.includes(network.name))) {
       const create = (overrides: object): Async<void> =>
         post('/networks/create', {...definition, ...overrides, Name: name}, `create the network ${name}`, daemon)
-      // Docker chooses the subnet of most networks itself, and may have given it to another network on this host.
+      // If the network's original subnet is already in use on this host, let Docker choose another one.
       yield* create({}).orElse((failed) => (/overlap/i.test(failed.message) ? create({IPAM: null}) : err(failed)))
     }
 

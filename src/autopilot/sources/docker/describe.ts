@@ -141,7 +141,7 @@ async function imageOf({image: id, imageName: name}: Container, daemon: Docker):
 function networksOf(containers: readonly RecordedContainer[], daemon: Docker): Async<ApplicationRecord['networks']> {
   return safeTry(async function* () {
     const used = new Set(containers.flatMap(({definition}) => Object.keys(definition.endpoints)))
-    // A stopped container still names a network that has been removed.
+    // Inspect only the networks that still exist, because a stopped container can refer to a deleted one.
     const existing = yield* docker(['network', 'ls', '--format', '{{.Name}}'], daemon)
     const names = existing.filter((name) => used.has(name) && !BUILT_IN_NETWORKS.includes(name)).sort()
     const networks = yield* inspect('network', names, z.looseObject({Name: z.string()}), daemon)

@@ -71,7 +71,10 @@ const serviceSchema = z.object({
   /** Bind mounts, named volumes, and the files of `secrets:` and `configs:`. */
   mounts: z.array(z.object({source: path, destination: z.string(), isReadOnly: z.boolean()})),
   tmpfs: z.array(z.string()),
-  /** The `secrets:` and `configs:` that are not files on the host. One that comes from a variable has no `content`. */
+  /**
+   * Compose secrets and configs that are not backed by a file on the host. `content` is absent if the value comes from
+   * an environment variable.
+   */
   files: z.array(z.object({destination: z.string(), content: z.optional(z.string())})),
 })
 

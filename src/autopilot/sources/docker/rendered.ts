@@ -40,7 +40,7 @@ export async function renderedServices(
   volumes: readonly RecordedVolume[],
 ): Promise<RenderedService[] | undefined> {
   const {parseDocument} = await import('yaml')
-  // Compose prints `$` as `$$`.
+  // Compose escapes `$` as `$$` in its output.
   const config = configSchema.safeParse(parseDocument(project.rendered?.replaceAll('$$', '$') ?? '').toJS()).data
   if (config === undefined) return undefined
 

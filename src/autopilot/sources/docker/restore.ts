@@ -24,9 +24,9 @@ import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT
 import {rebuildImage, startApplication} from './start.js'
 
 /**
- * Shell script that creates a `PATH.homelab-restore` file for each path, which lets a retry overwrite the half-restored
- * path. Errors such as a read-only parent folder are ignored, because the files matter only if the restore is
- * interrupted.
+ * Shell script that creates a `PATH.homelab-restore` file next to each path. If the restore is interrupted, this file
+ * gives the next attempt permission to overwrite the half-restored path. Errors are ignored, because the restore itself
+ * does not need these files.
  */
 const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
 const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
@@ -56,7 +56,10 @@ interface Survey extends Roots {
   readonly links: ReadonlyMap<string, string>
 }
 
-/** Returns the function that creates the containers of a backup, given its metadata. Changes nothing. */
+/**
+ * Prepares to recreate the Docker containers described in a backup's metadata. Changes nothing until the returned
+ * function is called.
+ */
 type PrepareCreation = (service: ServiceSettings, metadata: Metadata, programs: Programs) => Async<Recreate>
 
 /**
@@ -90,8 +93,8 @@ function preview(context: Context, components: readonly string[]): Async<Restore
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // Preview only the backed-up paths that the application still uses. Deciding about the others requires the metadata
-    // inside the backup.
+    // The preview covers only the backed-up paths that the application still uses. To tell what happens to the other
+    // paths, it would have to read the backup itself.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -205,7 +208,10 @@ function isExcluded(path: string, {service}: Context): boolean {
   return service.exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
 }
 
-/** Decides what a restore does, and fails with `refused` or `conflict` if it would harm the host or another application. */
+/**
+ * Plans the restore of a Docker application. Fails with `refused` or `conflict` if the restore would harm the host or
+ * another application.
+ */
 function survey(context: Context, record: ApplicationRecord, storedPaths: readonly string[]): Async<Survey> {
   const {host, programs, service} = context
   return safeTry(async function* () {
@@ -275,8 +281,8 @@ function obtainImages(
         continue
       }
 
-      // A registry may have deleted the image version that the backup needs. The user can then tag a substitute image,
-      // so that the backup can still be restored.
+      // The Docker image version recorded in the backup may no longer be in the registry. To restore anyway, the user
+      // can give another image this special tag.
       const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {

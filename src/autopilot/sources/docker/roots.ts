@@ -8,9 +8,8 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * Suffix of a file that allows a restore to overwrite a path: `PATH.homelab-restore`. Without it, some paths are
- * skipped or refused. Users can create the file. A restore creates it too, so that a retry does not skip a
- * half-restored path.
+ * Suffix of a marker file: `PATH.homelab-restore` allows a restore to overwrite PATH where it would otherwise skip or
+ * refuse it. Users can create this file. A restore also creates it, so that a retry can finish a half-restored path.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -23,8 +22,8 @@ const BROAD_FOLDER = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
 export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
 
 /**
- * True for a sensitive system path. A restore needs more than the backup's word to write there, because backups are
- * untrusted.
+ * True for a sensitive system path, such as /etc. A restore does not write there just because the backup says so, since
+ * a backup could be forged.
  */
 export function isSensitive(path: string): boolean {
   // Rootless Docker keeps its volumes in a hidden folder.
@@ -38,7 +37,7 @@ export interface Target {
   readonly path: string
   readonly content: 'file' | 'files' | 'nothing'
   readonly hasPermit: boolean
-  /** Name of the volume, if Docker mounts it only while a container uses it. */
+  /** The name of the Docker volume at this path, if its data is mounted only while a container uses it. */
   readonly detachedVolume?: string | undefined
 }
 
@@ -65,7 +64,10 @@ export interface HostState {
 export interface Roots {
   /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
-  /** The paths in the backup that are not restored. The application's own folders inside them are still restored. */
+  /**
+   * The backed-up paths that the restore skips. If one contains the application's own data folders, those are still
+   * restored.
+   */
   readonly kept: readonly string[]
   /** The host paths that get a `.homelab-restore` file while the restore runs, so that a retry may overwrite them. */
   readonly permits: readonly string[]
@@ -119,8 +121,8 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
-    // A single mounted file counts as the application's configuration, unless the host or other applications use it
-    // too.
+    // Overwrite a single mounted file, because it is probably the application's configuration. Leave it alone if the
+    // host or another application uses it too.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
     return content === 'nothing' || !(isShared || isSensitive(path))
   }
@@ -128,7 +130,8 @@ export function chooseRoots(
   const kept = storedPaths.filter((stored) => !isReplaced(stored))
   const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
   const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
-  // Ignore other containers' folders that this service excludes, because the restore does not touch them.
+  // When looking for conflicts with other containers, ignore the folders that this service excludes. The restore does
+  // not write to them.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
   const neighbors = state.neighbors.map((neighbor) => ({
     ...neighbor,
@@ -197,10 +200,13 @@ function checkWriters(service: string, path: string, users: readonly Neighbor[])
   })
 }
 
-/** Returns the other containers that use a restored path, each with only its paths that overlap it. */
+/**
+ * Returns the other containers that use files under a path being restored. Each one lists only the paths that overlap
+ * with it.
+ */
 function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
-  // Portainer, Dockge and file managers mount the parent folder of all projects, but keep no data of their own in those
-  // projects.
+  // A container that mounts a parent folder of the project is not a conflict. Tools such as Portainer and Dockge do
+  // that, but store no data of their own in the project.
   const isOverview = (path: string): boolean =>
     isSystemPath(path) || (projectFolder !== undefined && path !== projectFolder && isWithin(projectFolder, path))
   const overlaps = (path: string): boolean => isWithin(path, root) || (isWithin(root, path) && !isOverview(path))

@@ -81,8 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Sanity-check the file list. Exclude patterns can remove a whole backed-up path from it, but never a temporary
-      // file made for this backup, such as a dump.
+      // Fail if the file list is clearly incomplete: it lacks all backed-up paths, or a temporary file such as a dump.
+      // Other paths may be missing because of exclude patterns.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }
@@ -111,7 +111,8 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   if (name === undefined) throw new Error('the list of files is malformed')
   const type = Number.parseInt(mode, 16) & TYPE_MASK
   if (type === SOCKET) return undefined
-  // If a filesystem counts whole seconds, a file that has just changed can change again without a new ctime.
+  // Some filesystems store times in whole seconds. There, treat a file that was just modified as changed, because a
+  // second write could leave its ctime the same.
   const isUncertain = ctime.endsWith('.000000000') && Math.abs(now - Number(ctime)) <= TIME_STEP
   return {
     path: absoluteName(name),

@@ -29,14 +29,15 @@ unpack() {
   esac <"$file"
 }`
 
-/** Prints the decompressor and the first bytes of the file $1. */
+/** Shell script that prints the name of the program that decompresses the file $1, and the file's first bytes. */
 const HEAD = String.raw`${UNPACK}
 printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
 
 /**
- * Shell script that reads the whole dump $1, whose format is $2. It prints `damaged` if a checking tool rejects the
- * dump, and then the dump's last bytes. pg_restore and unzip may be missing or too old, so only their explicit damage
- * reports count. pg_dumpall output needs its own check, because each database in it ends like a complete dump.
+ * Shell script that checks a dump for damage. It prints `damaged` if it finds any, followed by the dump's last bytes.
+ * $1: the dump file, $2: its format
+ * pg_restore and unzip may be missing or too old, so their other errors are ignored. For pg_dumpall, the script looks
+ * for the final "dump complete" line, because a dump cut off between two databases also looks complete.
  */
 const TAIL = String.raw`${UNPACK}
 case $2 in

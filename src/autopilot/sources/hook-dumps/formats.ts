@@ -11,8 +11,8 @@ export interface DumpFormat {
 }
 
 /**
- * Returns a function that checks that a dump ends with its closing line. A hook may append several dumps to one file,
- * so no other dump may start after that line.
+ * Returns a function that checks that a dump is complete, by looking for its closing line. If a file holds several
+ * dumps, the last one must have that line.
  */
 function closedBy(closing: RegExp, opening: RegExp): DumpFormat['isComplete'] {
   return (tail) => {
@@ -41,8 +41,8 @@ const FORMATS: readonly DumpFormat[] = [
   {name: 'zip', isDatabaseDump: false, start: /^PK\x03\x04/, isComplete: (tail) => tail.includes('PK\x05\x06')},
   // An SQLite file does not count as a dump, because every SQLite file in a backup is already checked as a database.
   {name: 'sqlite', isDatabaseDump: false, start: /^SQLite format 3\0/, isComplete: () => true},
-  // In pg_dump's header, the byte 1 means the custom format. Its data blocks end with the length 0, encoded as a sign
-  // byte and four more bytes.
+  // pg_dump's custom format, identified by the format byte 1 in its header. A complete file ends with an empty data
+  // block, which is five zero bytes.
   {
     name: 'pg-custom',
     isDatabaseDump: true,
@@ -75,11 +75,11 @@ const FORMATS: readonly DumpFormat[] = [
     start: /^PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;/m,
     isComplete: closedBy(/^COMMIT;$/m, /^BEGIN TRANSACTION;/m),
   },
-  // SQL without a closing line, such as that of `mysqldump --compact`.
+  // The fallback for SQL dumps that have no end marker, such as the output of `mysqldump --compact`.
   {name: 'sql', isDatabaseDump: false, start: STATEMENT, isComplete: endsWithStatement},
 ]
 
-/** Recognizes a dump by its first bytes. */
+/** Detects the format of a database dump from its first bytes. */
 export function formatOf(head: Excerpt): DumpFormat | undefined {
   return FORMATS.find(({start}) => start.test(head))
 }

@@ -45,7 +45,7 @@ export interface CheckedDump extends FoundFile {
   readonly problem?: string | undefined
 }
 
-/** Returns the dumps of the previous backup, those with the most specific names first. */
+/** Returns the database dumps in the previous backup, sorted by the length of their name pattern, longest first. */
 export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]): KnownDump[] {
   const dumps = (earlier[0]?.components ?? []).flatMap((component): KnownDump[] => {
     const {name, problem} = component
@@ -82,8 +82,8 @@ export interface DumpScan {
 }
 
 /**
- * Returns a backup entry for each dump that the hook wrote this time, and for each dump that was expected from earlier
- * backups.
+ * Returns the database dumps to record in a backup's metadata: those that the `pre` hook has just written, and those
+ * that it was expected to write.
  */
 export function componentsOf(night: DumpScan): Component[] {
   const {checked, known} = night
@@ -98,8 +98,8 @@ export function componentsOf(night: DumpScan): Component[] {
 }
 
 /**
- * Finds the dump from earlier backups that a new dump file replaces: the most similar one that is no longer written.
- * Names change when a dump is renamed, or contains a weekday or a counter.
+ * Finds the previous name of a database dump whose file name has changed, for example because it contains a weekday or
+ * a counter. Picks the most similar name among the dumps that are no longer written.
  */
 function predecessorOf({isLikely, name}: CheckedDump, skipped: ReadonlySet<KnownDump>): KnownDump | undefined {
   const isSimilar = (other: string): boolean =>
@@ -121,13 +121,13 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // If a dump reappears after a gap, restart its count of consecutive backups. It may be a weekly dump, which is not
-  // expected in every backup.
+  // If a dump was missing from the previous backup, restart its count of consecutive appearances. It may be a weekly
+  // dump, which should not be expected in every backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // In a service's first backup, immediately accept a file that looks like a dump. That way, a hook that fails in the
-  // second backup is already noticed.
+  // A file normally counts as the hook's dump only after several backups. In the first backup, accept a likely dump
+  // immediately, so that a hook failure is noticed from the second backup on.
   const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}
@@ -151,8 +151,8 @@ function writtenDump(
 }
 
 /**
- * Returns the backup entry for a dump that the hook did not update this time. That is a problem, unless the dump is
- * written only occasionally.
+ * Returns the metadata entry for a database dump that the `pre` hook did not update in this backup. The entry reports a
+ * problem, unless the dump is written only occasionally.
  */
 function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known

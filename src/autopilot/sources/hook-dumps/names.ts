@@ -11,7 +11,7 @@ const DUMP_WORD = /dump|backup|export/i
 const APPLICATION_FILE = /(?:^|[/._-])logs?(?:[/._-]|$)|\.\d{1,3}\.\w+$|(?:^|\/)\.?(?:uploads?|cache|te?mp)\//i
 /** Matches temporary files, such as `*.tmp` and `*.part`, and the autopilot's own staging folders. */
 const TEMPORARY_FILE = /\.(?:te?mp|part|partial|crdownload)$|^\/var\/tmp\/homelab-(?:\d{8}|process)-/i
-/** Dates with or without a time, and seconds since 1970. */
+/** Matches a date or a Unix timestamp in a file name. The date may include a time. */
 const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g
 
 export function isTemporary(path: string): boolean {
@@ -32,8 +32,8 @@ export function isDatabaseDump(path: string, contents: Contents | undefined): bo
 }
 
 /**
- * Estimates whether a file that was written during the `pre` hook is a dump. `possible` means an archive that the
- * application may have written instead.
+ * Estimates whether a file that was written during the `pre` hook is a database dump. Returns `possible` for an
+ * archive, which could be either a dump or an ordinary file of the application.
  * @param root the backed-up path that contains the file
  */
 export function likelihoodOf(path: string, root: string, contents: Contents | undefined): 'likely' | 'no' | 'possible' {
@@ -41,7 +41,7 @@ export function likelihoodOf(path: string, root: string, contents: Contents | un
   const name = posix.relative(posix.dirname(root), path)
   if (APPLICATION_FILE.test(posix.relative(root, path))) return 'no'
   const format = contents?.format?.name
-  // An SQLite file is usually the live database.
+  // An SQLite file is usually the live database, so treat it as a dump only if its name suggests that.
   if (format === 'sqlite') return DUMP_WORD.test(posix.basename(path)) || path.endsWith('.bak') ? 'likely' : 'no'
   if (format === 'sql' || TAR_NAME.test(path)) return 'likely'
   const isArchive = format !== undefined || contents?.isCompressed === true
@@ -58,7 +58,10 @@ export function withoutDates(path: string, root: string): string {
   return root + path.slice(root.length).replaceAll(DATE, '*')
 }
 
-/** Returns a test for the paths that match a dump's name pattern. `*` stands for any text within one path segment. */
+/**
+ * Returns a function that checks whether a path matches a dump's name pattern. `*` stands for any text within one path
+ * segment.
+ */
 export function matcherOf(name: string): (path: string) => boolean {
   const pattern = name.replaceAll(/[$()+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll(/\*+/g, '[^/]*')
   const expression = new RegExp(`^${pattern}$`)

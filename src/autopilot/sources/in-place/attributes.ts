@@ -11,7 +11,7 @@ import {listHost, type LiveFile, type RestoreSite} from './survey.js'
 import {ENTER} from './swap.js'
 import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
 
-/** Returns the shell command that enters the parent directory of a path, and the quoted name of the path within it. */
+/** Splits a path into a shell command that changes to its parent directory, and its quoted file name. */
 function enterParent(path: ByteString): [enter: string, name: string] {
   return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
 }
@@ -30,7 +30,7 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
     const wanted = tree.get(path)
     if (wanted?.mode === undefined || wanted.type !== type) return
     const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
-    // chown clears the setuid bit.
+    // If the owner must be changed, set the mode again too, because chown clears the setuid bit.
     const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
     const hasTime = wanted.mtime === mtime
     if (!hasOwner || !hasMode || !hasTime) fixes.push({path: copyString(path), hasOwner, hasMode, hasTime})
@@ -55,9 +55,9 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
 }
 
 /**
- * Restores the ACLs and extended attributes of files that the restore left in place. It extracts empty files with those
- * attributes and copies the attributes over, so the host needs neither setfacl nor setfattr. Returns warnings. Fails
- * like `runCommand`.
+ * Restores the ACLs and extended attributes of files whose contents did not need restoring. The attributes are copied
+ * from empty temporary files, so the host needs neither setfacl nor setfattr. Returns warnings. Fails like
+ * `runCommand`.
  */
 export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])

@@ -15,7 +15,7 @@ import {rebase, type Root} from './tree.js'
  */
 const KEYS = 'secrets/backup-key'
 
-/** Returns a test for the paths on the host that match the `exclude` patterns of a service. */
+/** Returns a function that checks whether a path on the host matches a service's `exclude` patterns. */
 export function excludedBy(patterns: readonly string[], roots: readonly Root[]): (path: ByteString) => boolean {
   const names = roots.map(({name}) => toText(name))
   const expressions = [KEYS, ...patternsBelow(names, patterns)].map((pattern) => expressionOf(pattern))
@@ -26,7 +26,10 @@ export function excludedBy(patterns: readonly string[], roots: readonly Root[]):
   }
 }
 
-/** Matches what tar or restic excludes with a pattern, including the contents of a matching directory. */
+/**
+ * Converts a tar or restic exclude pattern to a regular expression. If it matches a directory, it also matches
+ * everything inside.
+ */
 function expressionOf(pattern: string): RegExp {
   const star = pattern.includes('**') ? '.*' : '[^/]*'
   const literal = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
@@ -61,7 +64,8 @@ export async function ownPaths(
 ): Promise<ByteString[]> {
   const {cacheFolder, keyFile, stateFolder} = installation
   const names = roots.map(({name}) => toText(name))
-  // A remote host may be this machine under another name, but its symbolic links cannot be resolved from here.
+  // Resolve symbolic links only for a service on this machine. A remote host's links cannot be read from here, so its
+  // paths are compared as they are written.
   const searched = service.host === undefined ? names : []
   const locate = (file: string | undefined): ByteString[] =>
     file === undefined ? [] : namesOf(path.resolve(file), searched).flatMap((name) => pathsBelow(toBytes(name), roots))
@@ -73,7 +77,10 @@ export async function ownPaths(
   return [...state, ...others.flatMap((file) => locate(file))]
 }
 
-/** Translates a configured path to its locations on the host, if it lies below one of the restored paths. */
+/**
+ * Resolves a path from the config file to its real paths on the host. Returns none if it is outside the folders being
+ * restored.
+ */
 export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
   return roots.flatMap((root) => {
     if (isWithin(name, root.name)) return rebase(name, root.name, root.path)

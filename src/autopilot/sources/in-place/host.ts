@@ -65,7 +65,8 @@ export function runScript(
   commands: Iterable<ByteString>,
   onRecord: (record: ByteString) => void = () => {},
 ): Async<void> {
-  // If this process is killed, the braces keep the shell from running a command that has arrived only in part.
+  // Wrap each command in braces, so that the shell does not run a truncated command if this process is killed while
+  // sending it.
   function* input(): Generator<ByteString> {
     for (const command of commands) yield `{ ${command}\n}\n`
   }

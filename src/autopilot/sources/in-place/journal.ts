@@ -44,7 +44,7 @@ export interface Attempt {
 
 type ListedPath = Partial<Attributes> & {readonly path: ByteString; readonly type: string}
 
-/** A list of paths that stays compressed in memory. */
+/** A list of file paths, kept compressed to save memory. */
 export class Listing {
   readonly #blocks: string[] = []
   #batch: ListedPath[] = []
@@ -64,7 +64,7 @@ export class Listing {
   }
 }
 
-/** Returns the paths that existed before an attempt. */
+/** Returns the paths that existed before a restore attempt. */
 export function treeBefore({listing}: Attempt): Tree {
   const tree: Tree = new Map()
   for (const block of listing) {

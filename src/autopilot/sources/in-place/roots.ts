@@ -8,8 +8,8 @@ import {queryScript, quote, type Host} from './host.js'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
 /**
- * Shell functions for a restore. `resolve` prints the real path of a directory, and whether replaced files can be moved
- * into it. `kind` prints a file type.
+ * Shell functions for a restore. `resolve` prints a directory's real path, and whether the directory can hold the old
+ * versions of replaced files. `kind` prints a file's type.
  */
 const FUNCTIONS = String.raw`resolve() {
   readlink -mz -- "$1"
@@ -87,7 +87,10 @@ export function planPlacement(contents: Tree, limits: Limits, host: Host): Async
   })
 }
 
-/** Removes and returns the directories that are merely parents of the backed-up or configured paths. */
+/**
+ * Removes the parent directories of the backed-up paths from the files to restore, and returns them. An example is /srv
+ * in a backup of /srv/photos.
+ */
 function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   const complete = new Set(backedUp)
   const parents = new Set(backedUp.flatMap((path) => [...upwardsFrom(parentOf(path))]))
@@ -103,7 +106,10 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   return above
 }
 
-/** Returns the paths in the backup whose location on the host cannot be derived from their parent's location. */
+/**
+ * Returns the paths at which a restore starts: the top-level paths of the backup, and any folder that has moved on the
+ * host independently of its parent.
+ */
 function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {
     const folder = innermost(path, allowed)
@@ -164,9 +170,7 @@ function journalsOf(root: Root): Root[] {
   }))
 }
 
-/**
- * Adds the missing directories between the restored paths and their files. Fails if a file lies below a symbolic link.
- */
+/** Adds any missing parent directories to the list of files to restore. Fails if a file lies below a symbolic link. */
 function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
   for (const path of tree.keys()) {
     if (roots.has(path)) continue

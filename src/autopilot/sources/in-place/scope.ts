@@ -21,8 +21,7 @@ export function isIncluded({leftOut}: Component): boolean {
 }
 
 /**
- * Removes the paths that the service does not want restored, such as a read-only media library, from the files to
- * restore.
+ * Removes the paths that the restore should skip, such as a read-only media library, from the list of files to restore.
  */
 export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): void {
   const folders = new Set([...kept, ...roots.keys()].map((path) => toBytes(path)))
@@ -32,8 +31,8 @@ export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): vo
 }
 
 /**
- * Returns the data directory into which a database dump is loaded, or undefined if the backup names one outside the
- * service's folders. The backup contains only the dump, so an empty directory is added to the files to restore.
+ * Adds an empty data directory for a database to the files to restore, so that its dump can be loaded there. Returns
+ * the directory's path, or undefined if it is outside the service's folders.
  */
 export function claimDataDirectory(
   stored: ByteString,
@@ -140,8 +139,8 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
 }
 
 /**
- * Returns a warning for each dump that a `pre` hook wrote, because the user has to load it by hand. There are no
- * warnings if the restore brings back a database server by itself.
+ * Returns a warning for each dump from a `pre` hook that the user has to load by hand. Returns none if the backup also
+ * contains a database server, which is restored automatically.
  */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')

@@ -145,8 +145,8 @@ export function stage(
   }
 
   /**
-   * Yields the shell commands that create directories without an entry in the backup, and rename paths whose name
-   * differs on the host.
+   * Yields the shell commands that finish an extraction. They create missing parent directories, and rename paths that
+   * have a different name on the host.
    */
   function* completions(): Generator<ByteString> {
     for (const [path, {mode, state, type}] of tree)
@@ -165,7 +165,8 @@ export function stage(
       yield* extractFrom(source.stream, changedEntries, unpackingProgram('/', site.host), site)
     } else {
       for (const [base, paths] of byBase) {
-        // A long list of paths is split into several commands, so keep the hard links to one file in the same group.
+        // List the hard links to a file next to each other, because a long list of paths is split across several
+        // extract commands.
         const groups = groupBy(paths, (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))

@@ -38,7 +38,8 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // Describe this as the undo of one file or folder only if every restore attempt was limited to that same path.
+    // If every attempt of the restore covered the same single file or folder, report that path. Otherwise, report the
+    // undo as affecting the whole service.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -101,9 +102,9 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
 }
 
 /**
- * Returns the steps that stop the service for an undo, and start it as it was before the restore. A service that did
- * not exist then stays stopped.
- * @param attempt absent if only single files or folders were restored, for which the service is not stopped
+ * Returns the steps that stop a service before a restore is undone, and start it again afterwards. If the service did
+ * not exist before the restore, it stays stopped.
+ * @param attempt absent if only single files or folders were restored. The service then keeps running.
  */
 function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): Async<Steps> {
   if (attempt === undefined)
@@ -125,14 +126,14 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 }
 
 /**
- * Reverts one attempt at a restore.
- * @param stores receives the folders with the files that this moves aside
+ * Undoes one restore attempt.
+ * @param stores an output list, which receives the folders that the restored files are moved to
  */
 function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
     const tree = treeBefore(attempt)
-    // Check which replaced files are really in the holding folder. The restore may have been killed before it moved a
-    // file, or an earlier undo may have moved it back.
+    // A restore moves the files that it replaces into a separate folder. Check which ones are really there: the restore
+    // may have been killed before moving a file, or an earlier undo may have moved it back.
     const stored = yield* existing(
       site,
       attempt.displaced.map(([, to]) => to),

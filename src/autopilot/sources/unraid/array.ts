@@ -42,9 +42,9 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
 }
 
 /**
- * Wraps the backup and restore of a service on Unraid. They run only while the array is started, and treat a share's
- * paths on different disks as the same folder.
- * @param files absent if the source does not read ordinary files
+ * Adds Unraid checks to a service's backup and restore. Both then require the disk array to be started, and treat a
+ * share that spans several disks as one folder.
+ * @param files absent if the service is not backed up as ordinary files
  */
 export function withArrayChecks(
   service: ServiceSettings,
@@ -162,8 +162,8 @@ export function withArrayChecks(
         safeTry(async function* () {
           yield* checkSeparate()
           const result = await source.capture(context, use)
-          // Check the array again after the backup. If it was stopped in the meantime, the shares looked empty from
-          // then on.
+          // Check again after the backup that the Unraid array is running. If it was stopped during the backup, the
+          // shares were empty and files are missing.
           if (!autopilot.signal.aborted) yield* requireArray(service, programs)
           const captured = yield* result
           const more = yield* leftOut(captured.components, state)
@@ -182,7 +182,7 @@ function rootsOf(components: readonly Component[]): string[] {
   return outermost(stored.filter(({paths}) => paths === undefined).map(({name}) => name))
 }
 
-/** Returns the backed-up paths that lie within `path`, or `path` itself if it is inside a backed-up folder. */
+/** Returns the parts of a folder that are backed up: either the whole folder, or the backed-up paths inside it. */
 function pathsWithin(roots: readonly string[], path: string): string[] {
   return roots.some((root) => isWithin(path, root)) ? [path] : roots.filter((root) => isWithin(root, path))
 }

@@ -12,8 +12,8 @@ export function destinationFolders(service: Pick<ServiceSettings, 'host'>, {back
 }
 
 /**
- * Returns the path below /mnt/user of a destination that the server provides over SFTP, NFS or SMB.
- * @param locate returns the address of a local folder on a network share
+ * If a backup destination is a share on this Unraid server (over SFTP, NFS or SMB), returns its path below /mnt/user.
+ * @param locate returns the network address of a locally mounted folder
  */
 export function folderOnServer(
   {host}: Pick<ServiceSettings, 'host'>,

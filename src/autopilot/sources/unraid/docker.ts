@@ -28,7 +28,7 @@ import {
   type Definition,
 } from './definition.js'
 
-/** Extends the backup and the restore of Docker services with what Unraid and its Compose plugin know about them. */
+/** Adds support for Unraid's container templates and Compose plugin to the backup and restore of Docker services. */
 export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
   const restore = dockerRestore(({container}, metadata, programs) =>
     container === undefined
@@ -103,8 +103,8 @@ export function reconnect({container, host}: ServiceSettings, programs: Programs
 }
 
 /**
- * Returns a service's project in Unraid's Compose plugin, if there is one. If no Compose options are known from its
- * containers yet, the plugin's options are saved for later use. Fails like `readComposePlugin`.
+ * Returns a service's project in Unraid's Compose plugin, if there is one. Also remembers how the plugin runs Compose
+ * for that project, unless that is already known. Fails like `readComposePlugin`.
  */
 export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
   const {compose: path, host, project: name} = service
@@ -121,8 +121,8 @@ export function pluginProject(service: ServiceSettings, programs: Programs): Asy
 }
 
 /**
- * Lets Unraid create a container from its template. If the result would differ from the backed-up container, it is
- * created directly from the Docker settings in the backup instead.
+ * Lets Unraid create a container from its template. If that container would differ from the backed-up one, uses the
+ * Docker settings in the backup instead.
  */
 function fromTemplate(definition: Definition): Recreate {
   const {template} = definition

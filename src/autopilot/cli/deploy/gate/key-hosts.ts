@@ -44,8 +44,8 @@ export class KeyHosts {
   }
 
   /**
-   * True if an entry in the list of SSH hosts belongs to this deployment. That includes entries recorded when the same
-   * container ran a different config file.
+   * True if a recorded SSH host belongs to this deployment. Hosts that were recorded for the same container with
+   * another config file count too.
    */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this
@@ -58,7 +58,7 @@ export class KeyHosts {
       const entries = JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entry[]
       if (entries.every(({host}) => typeof host.target.host === 'string')) return ok(entries)
     } catch {
-      // An unreadable list of SSH hosts is reported with the same error as a list with invalid entries.
+      // If the list of SSH hosts cannot be read, fall through to the error below.
     }
 
     return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {

@@ -19,7 +19,8 @@ plain='--batch --raw --skip-column-names --default-character-set=utf8mb4'
 `
 
 /**
- * Logs in, and defines `sql` and `with_login`. Sets `is_admin` if the login may read the accounts.
+ * Shell script that logs in to MySQL and defines the functions `sql` and `with_login`. It sets `is_admin` if the user
+ * may read the list of accounts.
  * $1: data directory, $2: server, $3: port, $4: user, stdin: password. Each may be empty.
  */
 export const LOGIN = `${COMMON}
@@ -179,8 +180,8 @@ SELECT CONCAT('CREATE USER IF NOT EXISTS ', account, ' ', @no_login, '; GRANT AL
 ) AS definers ORDER BY 1`
 
 /**
- * Shell script that prints a dump. Its arguments are those of `LOGIN`, then the `accounts` setting, then the arguments
- * of the dump program.
+ * Shell script that prints a MySQL dump. Arguments: those of the `LOGIN` script, the `accounts` setting, and the
+ * options for `mysqldump`.
  */
 export const DUMP = `${LOGIN}
 accounts=$1 existing="''"

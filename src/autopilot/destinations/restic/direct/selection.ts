@@ -25,8 +25,8 @@ export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: File
   const options = patterns.map((pattern) => `--exclude=${pattern}`)
   if (stagingFolder === undefined) return [...options, '--', ...paths]
 
-  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. Exclude patterns
-  // still match its absolute path, so end them with a negated pattern that includes it again.
+  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. The final
+  // `--exclude=!…` keeps the other exclude patterns from excluding that folder.
   const exception = `--exclude=!${literalPattern(realPathOf(stagingFolder) + METADATA_FOLDER)}`
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }

@@ -6,9 +6,8 @@ import {failure, type Failure} from '../../../../domain/failure.js'
 import type {Program} from '../../../programs/program.js'
 
 /**
- * Shell script that runs the program "$@" and feeds its stdin through a relay process. If the input ends before the
- * file "$0/complete" exists, the relay kills the program, so that it never processes truncated input. $0 is a private
- * folder.
+ * Shell script that runs the program "$@", and kills it if its input is cut off. The input counts as complete only if
+ * the file "$0/complete" exists when stdin closes. $0 is a private folder.
  */
 const RELAY = `mkfifo "$0/input" || exit
 exec 3<&0
@@ -25,9 +24,9 @@ export interface GuardedProgram {
 }
 
 /**
- * Wraps a program so that it is killed if its stdin closes before `confirm` was called. Otherwise, if this process dies
- * during an upload, restic would save the truncated input as a snapshot. Fails with `task-failed` if no temporary
- * folder can be created.
+ * Wraps a program so that it is killed if its input ends before `confirm` is called. This keeps restic from saving a
+ * truncated upload as a snapshot if the autopilot crashes. Fails with `task-failed` if no temporary folder can be
+ * created.
  */
 export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   const createFolder = Result.fromThrowable(
@@ -36,7 +35,8 @@ export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   )
   return createFolder().map((folder) => ({
     program: {...program, command: 'sh', args: ['-c', RELAY, folder, program.command, ...program.args]},
-    // If the confirmation file cannot be written, the relay kills the program, and that failure is reported.
+    // A failure to write this file needs no handling. The wrapper script then kills the program, which is reported as
+    // an error.
     confirm: Result.fromThrowable(() => fs.writeFileSync(path.join(folder, 'complete'), '')),
   }))
 }

@@ -8,9 +8,9 @@ import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../s
 import {writeStream, type WriteContext} from '../write.js'
 
 /**
- * Uploads a stream to an immutable repository as a snapshot that has its final tags and signature from the start.
- * Changing tags later is impossible there, because restic does so by deleting the old snapshot. No snapshot is saved
- * unless the entire stream arrives. Fails with `not-supported` if there is no stream, and like `writeStream`.
+ * Uploads a stream to an immutable restic repository. The snapshot is tagged and signed during the upload, because
+ * restic cannot change tags later without deleting the old snapshot. Nothing is saved unless the entire stream arrives.
+ * Fails with `not-supported` if there is no stream, and like `writeStream`.
  * @param receipt the backup's metadata. If it has no `sizeBytes`, the stream is read an extra time to measure it.
  */
 export function writeFinal(

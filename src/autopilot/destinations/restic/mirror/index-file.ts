@@ -12,7 +12,7 @@ export interface IndexEntry extends TarEntry {
   /** See `ListedFile.fingerprint`. */
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
-  /** Distinguishes versions of a file that have the same size and modification time. See `mirrorTime`. */
+  /** A number that distinguishes versions of a file with the same size and modification time. See `mirrorTime`. */
   readonly revision?: number | undefined
 }
 
@@ -34,8 +34,8 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 }
 
 /**
- * Returns a function that restores hard links: when an inode is seen again, the entry becomes a link to its first name.
- * The snapshot stores the contents under every name, so this also works when restoring only some files.
+ * Returns a function that turns repeated entries for the same inode into hard links to the first one. This also works
+ * in a partial restore, because the snapshot stores the contents under every name.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()

@@ -27,7 +27,7 @@ type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: 
  * summary to detect a wrong backup.
  */
 export interface ExpectedFiles {
-  /** Number of regular files, including the index. */
+  /** Number of regular files in the snapshot, including the file that indexes them. */
   readonly files: number
   /**
    * Number of files that were fetched with their contents, and that restic should therefore report as new or changed.
@@ -42,18 +42,18 @@ export interface ExpectedFiles {
 }
 
 /**
- * A local staging folder (the mirror) that lets restic back up the files of another host. Unchanged files are empty
- * placeholders with the right size and time, which restic does not read. Changed files have their contents only until
- * restic has read them.
- * The folder is a cache, and can be rebuilt from the index file in a snapshot. Methods fail with `not-supported` if the
- * cache folder cannot hold the files.
+ * A local staging folder that lets restic back up the files of another host. Only changed files are downloaded into it,
+ * and they are emptied once restic has read them. Every other file is an empty placeholder with the right size and
+ * modification time, so restic skips it as unchanged.
+ * The folder is a cache, and can be rebuilt from the file index stored in each snapshot. Methods fail with
+ * `not-supported` if the cache folder cannot hold the files.
  */
 export class Mirror {
   /** The working directory of restic. */
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /** Path of the file that records which restic snapshot (by tree ID) the local index file describes. */
+  /** Path of the file that stores the tree ID of the restic snapshot to which the cached file index belongs. */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -66,8 +66,8 @@ export class Mirror {
   }
 
   /**
-   * Creates the staging folder if needed. Returns the tree ID of the restic snapshot that its index file describes, or
-   * undefined if that is not certain.
+   * Creates the staging folder if needed. Returns the tree ID of the restic snapshot that matches the folder's cached
+   * file index, or undefined if that is unknown.
    */
   open(): Async<string | undefined> {
     return this.#try(async () => {
@@ -141,8 +141,8 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A requested file may be missing only if tar has warned that it was deleted. Temporary database copies must
-      // never be missing, because nothing deletes them during a backup.
+      // A file may be missing from the archive if it was deleted during the backup, but then tar prints a warning. A
+      // missing temporary database copy is always an error, because nothing deletes those.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
@@ -154,8 +154,9 @@ export class Mirror {
    * its old version.
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
-    // tar pads a file with zeros if the file shrank, but also after a read error, which leaves its size and time
-    // unchanged. Drop the fingerprints, so that the next backup reads these files again.
+    // If tar padded a file with zeros, the cause may be a read error, and the file would look unchanged to the next
+    // backup. So discard the change-detection data of the downloaded files, which makes the next backup download them
+    // again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
@@ -228,8 +229,8 @@ export class Mirror {
 }
 
 /**
- * Gives a fetched file a new revision number if its size and modification time are unchanged. restic would otherwise
- * skip the file and keep its old contents.
+ * Increments a downloaded file's revision number if its size and modification time match the previous version. This
+ * forces restic to read the file, which it would otherwise skip as unchanged.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)

@@ -33,8 +33,8 @@ export function statusVariables(command: string | undefined): Readonly<Record<st
 }
 
 /**
- * Reports the progress of a restic process until it ends. Returns a function that takes each line of its output, and returns true
- * for a status line. Returns undefined for a command that prints none.
+ * Tracks the progress of a restic process. Returns a function to call with each output line, which returns true if the
+ * line was a progress update. Returns undefined if the restic command prints no progress.
  * @param packBytes the usual size of a pack, because some commands count only packs
  */
 export function followStatus(
@@ -76,7 +76,10 @@ export function followStatus(
   }
 }
 
-/** Returns the processed and the total bytes in a status line; undefined if it counts something else, such as index files. */
+/**
+ * Returns the processed and total bytes from a restic progress line. Undefined if the line counts something else, such
+ * as index files.
+ */
 export function sizesInStatus(
   line: string,
   packBytes: number,

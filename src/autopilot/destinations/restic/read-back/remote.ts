@@ -12,7 +12,7 @@ import type {Selection} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
-/** The number of partly filled packs that an upload is expected to end with. */
+/** The expected number of restic pack files that one upload leaves only partly filled. */
 const PARTIAL_PACKS = 4
 /**
  * The most packs to repair automatically, because `repair packs` keeps a local copy of each. With more damage, the user

@@ -7,16 +7,16 @@ import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
  */
 const MAX_SLICES = 256
 /**
- * When a repository is verified in more subsets than this, their number must divide 256. Other numbers would give
- * subsets of very different sizes.
+ * Above this number of verification subsets, only powers of two are used. restic sorts data into 256 groups, so other
+ * numbers would give subsets of very different sizes.
  */
 const MAX_UNEVEN_SLICES = 32
 /**
- * If the amount of data to verify per day changes by more than this factor, the cycle through the repository restarts
- * immediately.
+ * Verification of a repository starts over from its first subset if the configured amount to verify per day changes by
+ * more than this factor.
  */
 const RESTART_FACTOR = 2
-/** Absorbs rounding errors, so that 28 times 1/28 is a complete cycle. */
+/** Tolerance for floating-point errors, so that 28 times 1/28 counts as 1. */
 const EPSILON = 1e-9
 
 /** One of the `count` slices into which a repository is divided for verification, numbered from 0. */
@@ -29,12 +29,15 @@ export interface Slice {
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
-  /** The last day whose verification allowance has been added to `credit`, in days since 1970. */
+  /** The last day on which the budget for verifying data (`credit`) was increased, in days since 1970. */
   day: z.int(),
   /** The number of the repository subset to verify next. */
   index: z.int(),
   count: z.int(),
-  /** The unused verification allowance, as a share of the repository's data. */
+  /**
+   * How much of the repository may still be downloaded for verification, as a fraction of its size. This budget grows
+   * every day.
+   */
   credit: z.number(),
 })
 
@@ -47,14 +50,14 @@ export function isSelected(selection: Selection, id: string): boolean {
 }
 
 /**
- * Increases the amount of data that may be verified, by the daily allowance for each day since the last call.
- * @param share the daily allowance, as a share of the repository
+ * Adds the daily allowance to the budget for verifying a repository's data, once for each day since the last call.
+ * @param share the fraction of the repository that may be verified per day
  * @param today in days since 1970
  */
 export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
-  // Keep verifying even if the clock was set back.
+  // If the clock was set back, count that as one day, so that the daily verification continues.
   const days = today < day ? 1 : Math.min(today - day, MAX_CATCH_UP_DAYS)
   const restarts = index === 0 || wanted > count * RESTART_FACTOR || count > wanted * RESTART_FACTOR
   const position = restarts ? {index: 0, count: wanted} : {index, count}
@@ -62,8 +65,8 @@ export function creditBudget(rotation: Rotation | undefined, share: number, toda
 }
 
 /**
- * Returns the next subset of the repository to verify, and the progress to store afterwards. Returns undefined if the
- * verification allowance is used up.
+ * Returns the next subset of the repository to verify, and the progress to store afterwards. Returns undefined if
+ * today's limit on the amount of data to verify has been reached.
  */
 export function nextRead(rotation: Rotation): {readonly selection: Selection; readonly after: Rotation} | undefined {
   const {count, credit, index} = rotation
@@ -73,8 +76,8 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
 }
 
 /**
- * Returns how many subsets to divide a repository into, given the share to verify per day. It is rounded down, so that
- * at most one subset is read per day.
+ * Returns the number of subsets in which a repository is verified, given the fraction to verify per day. The number is
+ * rounded down, so that at most one subset is read per day.
  */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))

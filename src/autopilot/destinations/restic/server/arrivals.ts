@@ -73,9 +73,9 @@ export function snapshotArrivals(folder: string): Result<Map<string, number>, Fa
 }
 
 /**
- * Returns a hash of the IDs of the snapshots that were uploaded by a given time (ms since 1970). If the client computes
- * the same hash as the server, it sees exactly those backups. The user copies the hash by hand, because an intruder
- * could forge any file in the repository.
+ * Returns a fingerprint of the snapshots that were uploaded up to a given time (ms since 1970). Equal fingerprints on
+ * the server and the client prove that both see the same snapshots. The user transfers the fingerprint by hand, because
+ * an intruder could forge any file in the repository.
  */
 export function fingerprintOf(snapshotIds: readonly string[], time: number): string {
   const text = JSON.stringify([time, snapshotIds.toSorted()])

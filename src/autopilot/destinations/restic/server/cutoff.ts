@@ -13,9 +13,9 @@ import {fingerprintOf, snapshotArrivals} from './arrivals.js'
 import {forgerySigns, isoTime} from './signs.js'
 
 /**
- * Returns the snapshots that were provably uploaded before a break-in. restic cannot get upload times from a remote
- * server, so a remote repository must match the fingerprint printed by `repository quarantine` on that server. Fails
- * with `refused` otherwise.
+ * Returns the snapshots that were provably uploaded before a break-in. A remote repository does not reveal upload
+ * times, so the user must supply the fingerprint that `repository quarantine` prints on its server. Fails with
+ * `refused` if no fingerprint matches.
  */
 export function arrivedBy(
   {folder, name}: Repository,

@@ -3,13 +3,16 @@ import {DAY_MS} from '../../../../domain/time/duration.js'
 import {tagValue} from '../snapshots.js'
 import {dayOf, type ArrivedSnapshot} from './retention.js'
 
-/** The fewest suspicious dates that count as a sign of forgery. A wrong clock explains one or two per service. */
+/**
+ * Minimum number of snapshots with suspicious dates before forgery is reported. One or two per service can be caused by
+ * a wrong clock.
+ */
 const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /**
- * Snapshots uploaded within this time of each other may be out of date order without being suspicious, because copying
- * a repository sends them in any order.
+ * Snapshots normally arrive in the order of their dates. The order is ignored for uploads within this interval, because
+ * `restic copy` sends snapshots in any order.
  */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
@@ -39,8 +42,8 @@ function isMany(found: readonly ArrivedSnapshot[]): boolean {
 }
 
 /**
- * Returns the snapshots that were uploaded after a snapshot with a later date. That is suspicious, because the
- * autopilot only ever uploads its newest backup.
+ * Returns the snapshots that appear to be backdated: a newer snapshot had already been uploaded before them. The
+ * autopilot never uploads backups in that order.
  */
 function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
   let settled = 0
@@ -53,9 +56,8 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
 }
 
 /**
- * Describes the days on which suspiciously many snapshots were uploaded. Only repeated snapshots of a service count, so
- * backing up many services on one day is fine. The first day is skipped, because a moved repository receives its whole
- * history then.
+ * Describes the days on which suspiciously many snapshots were uploaded. One snapshot per service and day is not
+ * counted. The repository's first day is skipped, because older backups may have been imported then.
  */
 function floods(sorted: readonly ArrivedSnapshot[]): string[] {
   const days = [...groupBy(sorted, ({arrivedAt}) => dayOf(arrivedAt)).values()]

@@ -20,7 +20,7 @@ type Manager = 'fileManager' | 'licenseManager' | 'virtualDiskManager'
 
 export interface ObjectProperties {
   readonly ref: Ref
-  /** The values by property path. Properties without a value are absent. */
+  /** The properties of the ESXi object, keyed by property path. Unset properties are omitted. */
   readonly values: ReadonlyMap<string, XmlNode>
 }
 

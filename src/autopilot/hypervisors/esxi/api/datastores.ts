@@ -140,7 +140,8 @@ export function copyAsThinDisk(esxi: Esxi, source: DatastorePath, copy: Datastor
     sourceDatacenter: DATACENTER,
     destName: formatPath(copy),
     destDatacenter: DATACENTER,
-    // The API requires an adapter type, but the controller in the `.vmx` file decides what the guest sees.
+    // The ESXi API requires an adapter type for the disk. Any value works, because the `.vmx` file sets the VM's actual
+    // controller.
     destSpec: {$type: 'VirtualDiskSpec', diskType: 'thin', adapterType: 'lsiLogic'},
   }
   const action = `create the thin disk ${formatPath(copy)}`

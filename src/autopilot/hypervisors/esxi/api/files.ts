@@ -68,8 +68,8 @@ function openAt(esxi: Esxi, file: DatastorePath, offset: number, sizeBytes: numb
   const headers = offset === 0 ? {} : {Range: `bytes=${offset}-`}
   return request(esxi, file, {method: 'GET', headers}).andThen((response) => {
     const {'content-length': length = String(sizeBytes - offset), 'content-range': range} = response.headers
-    // Check that the host honored the range. Otherwise it resends the start of the file, which would end up in the
-    // middle of the disk.
+    // When resuming a download, check that the host honored the `Range` header. Otherwise, the start of the file would
+    // be appended to the partial download.
     const isResumed = response.statusCode === 206 && range?.startsWith(`bytes ${offset}-`) === true
     if ((offset === 0 || isResumed) && Number(length) === sizeBytes - offset) return ok(response)
     response.destroy()
@@ -107,8 +107,8 @@ function request(esxi: Esxi, file: DatastorePath, options: Omit<HttpRequest, 'pa
   let isFirst = true
   return session.authenticated(signal, ({cookie}) =>
     safeTry(async function* () {
-      // An upload cannot be retried here after the login has expired, because its stream is partly consumed. The caller
-      // has to start again.
+      // If the login expires during an upload, fail instead of retrying, because part of the stream has already been
+      // consumed.
       if (!isFirst && options.body !== undefined) return fail('unreachable', `cannot ${action}: the login expired`)
       isFirst = false
       const response = yield* session.request({...options, path, headers: {...options.headers, Cookie: cookie}}, signal)

@@ -26,7 +26,7 @@ const LOGOUT_MS = 10_000
 
 export interface Login {
   readonly cookie: string
-  /** The `ServiceContent`, which names the managers of the host. */
+  /** The vSphere `ServiceContent` object, which lists the API's manager objects on this host. */
   readonly content: XmlNode
 }
 

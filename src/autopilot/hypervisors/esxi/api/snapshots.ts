@@ -31,7 +31,7 @@ export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[
   return safeTry(async function* () {
     const recent = (yield* esxi.properties(vm.ref, ['recentTask'])).get('recentTask')?.all() ?? []
     for (const {ref} of recent) {
-      // The host forgets a task some minutes after its end.
+      // ESXi discards the status of a task a few minutes after it ends.
       const info = yield* esxi
         .properties(ref, ['info'])
         .map((values) => values.get('info'))

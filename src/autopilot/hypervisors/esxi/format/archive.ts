@@ -62,7 +62,10 @@ export interface SavedVm<L extends Layer = Layer> extends Pick<Manifest, 'consis
   readonly disks: readonly SavedDisk<L>[]
 }
 
-/** Returns the layer at this position of a disk's chain, with the file names that it has in a backup. */
+/**
+ * Describes one layer of an ESXi disk (the base disk or a snapshot delta), using the file names that it gets in a
+ * backup.
+ */
 export function layerOf(slot: string, index: number, descriptor: Descriptor, sizeBytes: number): Layer {
   return {name: descriptorName(slot, index), descriptor: withOwnNames(descriptor, slot, index), sizeBytes}
 }

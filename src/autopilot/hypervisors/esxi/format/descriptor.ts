@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 
-/** The kinds of data files on VMFS and NFS datastores, by the type of their extent. */
+/** The descriptor type and file name suffix for each type of VMDK data file (extent). */
 const LAYER_TYPES = {
   VMFS: {createType: 'vmfs', suffix: 'flat'},
   VMFSSPARSE: {createType: 'vmfsSparse', suffix: 'delta'},

@@ -80,7 +80,8 @@ export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, iden
 }
 
 /**
- * Copies the host devices, drives and excluded disks from the VM being replaced to the restored VM.
+ * Adds the devices that a backup does not contain to a restored VM: host devices, drives and excluded disks. They are
+ * taken from the VM that is being replaced.
  * @param leftOut the slots of the replaced VM's disks that are excluded from backups
  * @param absolute turns a file name in the replaced VM's `.vmx` file into an absolute path
  */
@@ -131,7 +132,8 @@ function withNetwork(source: Vmx, network: Identity['network']): Vmx {
 
 function setIdentity(vmx: Vmx, {name, uuid}: Identity): void {
   vmx.set('displayName', toBytes(name))
-  // Keep the UUID explicitly, or the first start would wait for an answer to "Did you move or copy this VM?".
+  // Tell ESXi to keep the UUID. Otherwise, the VM's first start would hang at the question "Did you move or copy this
+  // VM?".
   vmx.set('uuid.action', 'keep')
   if (uuid === undefined) return
   const bytes = uuid.replaceAll('-', '').match(/../g) ?? []

@@ -36,7 +36,10 @@ export class Vmx {
     return copy
   }
 
-  /** Returns the devices that are present and whose names match, in lower case: `ethernet0`, `scsi0:1`. */
+  /**
+   * Returns the lowercase names of the VM's devices that match a pattern, such as `ethernet0` or `scsi0:1`. Devices
+   * marked as not present are skipped.
+   */
   devices(pattern: RegExp): string[] {
     const names = [...this.#entries.keys()].flatMap((key) => /^([^.]+)\.present$/.exec(key)?.[1] ?? [])
     return names.filter((name) => pattern.test(name) && /^(?:true|yes|1)$/i.test(this.get(`${name}.present`) ?? ''))

@@ -10,7 +10,7 @@ const BLOCK_BYTES = 2 ** 12
 const PIECE_BYTES = 2 ** 20
 const ZEROS = Buffer.alloc(PIECE_BYTES)
 
-/** The data of a file between its holes, in ascending order. */
+/** The data of a sparse file without its holes, as chunks in order of their offset. */
 export type Pieces = AsyncIterable<{readonly offset: number; readonly bytes: Uint8Array}>
 
 /** Returns the next entry of a tar archive. Throws if it is not called `name`, or is larger than `maxBytes`. */
@@ -80,7 +80,7 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
   if (rest.length > 0) yield rest
 }
 
-/** Reads the entries that `encodeWindows` has written. */
+/** Reassembles a large file from the series of small tar entries that `encodeWindows` split it into. */
 export async function* decodeWindows(name: string, sizeBytes: number, next: NextEntry): Pieces {
   for (let start = 0; start < sizeBytes; start += WINDOW_BYTES) {
     const size = Math.min(WINDOW_BYTES, sizeBytes - start)

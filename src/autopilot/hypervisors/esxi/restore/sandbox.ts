@@ -68,7 +68,7 @@ function isBadDisk({details, kind}: Failure): boolean {
 }
 
 /**
- * Returns the handle for a test VM.
+ * Returns an object that controls a test VM.
  * @param expectsTools true if VMware Tools were running when the backup was made
  */
 function testGuest(context: Context, folder: string, expectsTools: boolean): TestGuest {

@@ -43,10 +43,10 @@ export interface Uploaded {
   readonly dropped: RestoredVmx['dropped']
 }
 
-/** Where the files of a restored VM go. */
+/** The folders to which the files of a restored VM are written. */
 interface Placement {
   readonly home: DatastorePath
-  /** Returns the folder for a disk that was on this datastore. */
+  /** Returns the folder to restore a disk to, given the datastore that it was on originally. */
   folderFor(datastore: string): DatastorePath
 }
 
@@ -80,8 +80,8 @@ export function uploadVm(context: Context, order: UploadRequest): Async<Uploaded
 }
 
 /**
- * Adds a note to an upload failure that the incomplete folder may still be on the host. After an outage, the restore
- * stays resumable, so that running it again deletes the folder.
+ * Extends the error of a failed upload to mention the incomplete folder left on the ESXi host. If the connection was
+ * lost, the hint says to rerun the restore, which deletes that folder.
  */
 function withLeftover(failed: Failure, folder: string): Failure {
   if (!isOutcomeUnknown(failed))
@@ -150,8 +150,8 @@ function uploadChains(
     })
 
   return retried(esxi, () => {
-    // Start the upload's progress meter before the destination starts its own, so that the display shows the bytes sent
-    // to the ESXi host.
+    // The display shows the progress meter that was started first. Start this one early, so that it shows the upload to
+    // the ESXi host rather than the reading of the backup.
     const meter = startMeter()
     const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
     return withCleanup(read, async () => meter.end())

@@ -95,7 +95,7 @@ const TOPICS = [
 ]
 
 /** The folders of the autopilot. A file imports its own room and those before it. */
-const ROOMS = (
+const AUTOPILOT_FOLDERS = (
   'programs settings state channels catalog checks updates databases sources hypervisors services monitoring runs jobs update-runs browse destinations ' +
   'recovery restore-tests drills recover nodes estimate hosts file daemon dashboard cli'
 ).split(' ')
@@ -136,7 +136,7 @@ function importsOf(folder, {imports, not}, later = []) {
 
 /** The folders of each layer that has topics. `hooks` are oclif's. */
 const FOLDERS = {
-  autopilot: ROOMS,
+  autopilot: AUTOPILOT_FOLDERS,
   cli: [...TOPICS, 'hooks'],
   domain: TOPICS,
   repositories: TOPICS,
@@ -144,7 +144,7 @@ const FOLDERS = {
 }
 
 /** Rooms of the autopilot that import more, or less, of the client than the others. */
-const ROOM_RULES = {
+const AUTOPILOT_RULES = {
   catalog: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The catalog uses only the state database.')]},
   cli: {imports: ['cli', 'config', ...LAYERS.autopilot.imports], not: [slow, client]},
   dashboard: {imports: ['domain'], not: LAYERS.autopilot.not},
@@ -155,11 +155,11 @@ const ROOM_RULES = {
 
 const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) => {
   const rules = {imports: [layer, ...imports], not}
-  const folders = layer === 'autopilot' ? ROOMS : layer in FOLDERS ? TOPICS : []
+  const folders = layer === 'autopilot' ? AUTOPILOT_FOLDERS : layer in FOLDERS ? TOPICS : []
   return [
     importsOf(layer, rules),
     ...folders.map((folder, at) => {
-      const own = layer === 'autopilot' ? ROOM_RULES[folder] : undefined
+      const own = layer === 'autopilot' ? AUTOPILOT_RULES[folder] : undefined
       const isCore = layer === 'autopilot' && CORE.includes(folder)
       const forbidden = [...folders.slice(at + 1), ...(isCore ? DRIVERS : [])]
       return importsOf(

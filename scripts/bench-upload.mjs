@@ -67,7 +67,7 @@ export async function benchUpload(rounds = 3) {
     ]
     const runs = cases.map(() => [])
     for (let round = 0; round < rounds; round++)
-      for (const [i, one] of cases.entries()) runs[i].push(await measured(one, env))
+      for (const [i, benchCase] of cases.entries()) runs[i].push(await measured(benchCase, env))
     return report(cases, runs, rounds)
   } finally {
     json(['simulator', 'stop', '--name', 'bench-upload', '--purge'])

@@ -100,13 +100,13 @@ function build(processor, name, stage) {
 }
 
 const processors = process.argv.slice(2)
-const unknown = [HOST_ARCH, ...processors].find((one) => !(one in RUNTIMES))
+const unknown = [HOST_ARCH, ...processors].find((arch) => !(arch in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
 const stage = fs.mkdtempSync(path.join(root, '.build-'))
 try {
   prepare(stage)
   if (processors.length === 0) build(HOST_ARCH, 'homelab', stage)
-  for (const one of processors) build(one, `homelab-linux-${one}`, stage)
+  for (const arch of processors) build(arch, `homelab-linux-${arch}`, stage)
 } finally {
   fs.rmSync(stage, {force: true, recursive: true})
 }

@@ -115,7 +115,7 @@ for (const extension of ['.ts', '.tsx']) {
 
 const load = Module._extensions['.js']
 Module._extensions['.js'] = (module, file) => {
-  const patch = patches.find((one) => one.file.test(file))
+  const patch = patches.find((candidate) => candidate.file.test(file))
   if (patch === undefined) return load(module, file)
   const text = fs.readFileSync(file, 'utf8')
   module._compile(

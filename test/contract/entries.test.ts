@@ -42,7 +42,7 @@ function methodsOf({
 }
 
 const propertiesOf = ({parameters}: MethodSchema): Readonly<Record<string, PropertySchema>> =>
-  Object.assign({}, parameters.properties, ...(parameters.allOf ?? []).flatMap((one) => [one.properties ?? {}]))
+  Object.assign({}, parameters.properties, ...(parameters.allOf ?? []).flatMap((subschema) => [subschema.properties ?? {}]))
 
 /** Descriptions in our own words have to agree with those of the API. */
 describe('entries of the configuration', () => {

@@ -188,7 +188,7 @@ for (const pveVersion of NEWEST) {
             .andThen(([plan]) => plan!.apply({deadline: Number.POSITIVE_INFINITY})),
         ),
       )
-      expect(new Set(made.map((one) => one._unsafeUnwrap().vmid)).size).to.equal(8)
+      expect(new Set(made.map((creation) => creation._unsafeUnwrap().vmid)).size).to.equal(8)
     })
 
     for (const moment of ['before', 'after'] as const) {

@@ -77,7 +77,7 @@ for (const pveVersion of NEWEST) {
     })
 
     const api = async (to: string, ...data: string[]) => {
-      const done = await cluster.run(['proxmox', 'api', 'post', to, ...data.flatMap((one) => ['-d', one])])
+      const done = await cluster.run(['proxmox', 'api', 'post', to, ...data.flatMap((field) => ['-d', field])])
       expect(done.exitCode, done.stderr).to.equal(0)
     }
     /** The guest belongs on pve2. */
@@ -106,7 +106,7 @@ for (const pveVersion of NEWEST) {
     const moved = () =>
       cluster.requests
         .filter(({method, path: to}) => method === 'POST' && to.endsWith('/migrate'))
-        .map((one) => one.path)
+        .map((request) => request.path)
 
     it('a drain uses maintenance mode to let HA migrate its guests and return them', async () => {
       const planned = await node('drain', 'pve2', '--dry-run')

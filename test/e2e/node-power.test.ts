@@ -25,7 +25,7 @@ for (const pveVersion of RELEASES) {
         env: {HOMELAB_STATE_DIR: folder},
       })
     const requested = () =>
-      cluster.requests.filter(({method}) => method !== 'GET').map((one) => `${one.method} ${one.path}`)
+      cluster.requests.filter(({method}) => method !== 'GET').map((request) => `${request.method} ${request.path}`)
 
     it('refuses to power off a node with running guests, or if the quorum would be lost', async () => {
       const refused = await node('reboot', 'pve3')
@@ -82,7 +82,7 @@ for (const pveVersion of RELEASES) {
         expect(woken.json()).to.include({node: 'pve3', verb: 'wake', state: 'back', changed: true})
         expect(requested()).to.deep.equal(['POST /nodes/pve3/wakeonlan'])
         const list = await cluster.run(['proxmox', 'node', 'list', '--json'])
-        expect(list.json().map((one: {status: string}) => one.status)).to.deep.equal(['online', 'online', 'online'])
+        expect(list.json().map((row: {status: string}) => row.status)).to.deep.equal(['online', 'online', 'online'])
       })
 
       it('--no-wait only sends the wake-on-LAN packet', async () => {
@@ -142,7 +142,7 @@ for (const pveVersion of RELEASES) {
       })
 
       it('waking fails if no other node can send the packet', async () => {
-        for (const one of ['pve1', 'pve2', 'pve3']) await cluster.simulator.powerOff(one)
+        for (const nodeName of ['pve1', 'pve2', 'pve3']) await cluster.simulator.powerOff(nodeName)
         const {exitCode, json} = await node('wake', 'pve3', '--timeout', '5s')
         expect([exitCode, json().error.code]).to.deep.equal([3, 'unreachable'])
       })

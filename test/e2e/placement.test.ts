@@ -30,7 +30,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       return {...done, result: done.json()}
     }
     const api = (verb: string, where: string, ...data: string[]) =>
-      cluster.run(['proxmox', 'api', verb, where, ...data.flatMap((one) => ['-d', one]), '--json'])
+      cluster.run(['proxmox', 'api', verb, where, ...data.flatMap((field) => ['-d', field]), '--json'])
 
     it('placement lists each node with its score or the reason for its rejection', async () => {
       const {exitCode, result} = await explain('git')

@@ -82,8 +82,8 @@ for (const pveVersion of RELEASES) {
       await crowd()
       const all: {moves: Move[]} = (await rebalance('--dry-run', '--with-local-disks')).json()
       expect(all.moves.length).to.be.greaterThan(1)
-      const one = (await rebalance('--dry-run', '--with-local-disks', '--max-moves', '1')).json()
-      expect(one.moves).to.have.lengthOf(1)
+      const singleMove = (await rebalance('--dry-run', '--with-local-disks', '--max-moves', '1')).json()
+      expect(singleMove.moves).to.have.lengthOf(1)
     })
 
     it('stops at the first failure: with its own code, or as partial once something has moved', async () => {

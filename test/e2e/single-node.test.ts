@@ -74,7 +74,7 @@ for (const pveVersion of RELEASES) {
 
     const run = (...argv: string[]) => server.run(['proxmox', ...argv], {env: {HOMELAB_STATE_DIR: folder}})
     const writes = () =>
-      server.requests.filter(({method}) => method !== 'GET').map((one) => `${one.method} ${one.path}`)
+      server.requests.filter(({method}) => method !== 'GET').map((request) => `${request.method} ${request.path}`)
 
     /** The same for people and for programs; gives what the latter get. */
     const reported = async (...argv: string[]) => {

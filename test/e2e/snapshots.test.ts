@@ -49,7 +49,7 @@ describe('snapshots', () => {
   ) => {
     const now = guest(vmid)
     const config = {...now.config, ...(parent !== undefined && {parent})}
-    const whole = Object.entries(snapshots).map(([name, one]) => [name, {config: now.config, ...one}])
+    const whole = Object.entries(snapshots).map(([name, snapshot]) => [name, {config: now.config, ...snapshot}])
     guests().update(vmid, {config, snapshots: Object.fromEntries(whole)})
   }
   const at = (text: string) => Date.parse(text) / 1000

@@ -75,7 +75,7 @@ describe('while the list of guests is out of date', () => {
     cluster.simulator.sendUpdates()
     const all: {vmid: number; name: string; status: string}[] = await run('vm list')
     expect(
-      all.filter(({name}) => name.startsWith('app')).map(({name, status, ...one}) => [one.vmid, name, status]),
+      all.filter(({name}) => name.startsWith('app')).map(({name, status, ...guest}) => [guest.vmid, name, status]),
     ).to.deep.equal([[vmid, 'app', 'running']])
   })
 

@@ -114,7 +114,7 @@ describe('storage', () => {
       await open(pveVersion)
       const storages = await done('storage', 'usage')
       const at = (name: string, node?: string) =>
-        storages.find((one: {storage: string; node?: string}) => one.storage === name && one.node === node)
+        storages.find((row: {storage: string; node?: string}) => row.storage === name && row.node === node)
       expect(at('attic', 'pve1')).to.equal(undefined)
       const files = at('files', 'pve1')
       expect(files.volumes.images).to.include({count: 2, sizeBytes: 16 * GIB})

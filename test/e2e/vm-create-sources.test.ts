@@ -275,7 +275,7 @@ for (const pveVersion of NEWEST) {
       expect(name.json().error.message).to.contain('work-2')
       const vmid = await create('other', '--empty', '--node', 'pve3', '--count', '3', '--vmid', '99999')
       expect(vmid.exitCode).to.equal(0)
-      expect(vmid.json().results.map((one: {vmid: number}) => one.vmid)).to.deep.equal([99_999, 100_000, 100_001])
+      expect(vmid.json().results.map((created: {vmid: number}) => created.vmid)).to.deep.equal([99_999, 100_000, 100_001])
       const taken = await create('third', '--empty', '--node', 'pve3', '--count', '3', '--vmid', '99998')
       expect(taken.exitCode).to.equal(6)
       expect(await named('^third')).to.deep.equal([])

@@ -51,7 +51,7 @@ describe('files on storages', () => {
   }
 
   const volume = (volid: string) =>
-    [...cluster.simulator.world.store.of('volumes').values()].find((one) => one.volid === volid)
+    [...cluster.simulator.world.store.of('volumes').values()].find((candidate) => candidate.volid === volid)
 
   for (const pveVersion of RELEASES) {
     it(`${pveVersion}: an ISO image is uploaded, listed, shown, and deleted once no VM has it`, async () => {

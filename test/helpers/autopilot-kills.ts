@@ -67,8 +67,8 @@ export async function autopilotKills({
       for (const name of names) {
         const count = {
           'finished steps': steps.filter(({outcome, service}) => service === name && outcome === 'ok').length,
-          backups: stored.filter((one) => one.service === name && one.run === id).length,
-          messages: new Set(sent.filter(({service}) => service === name).map((one) => one.id)).size,
+          backups: stored.filter((backup) => backup.service === name && backup.run === id).length,
+          messages: new Set(sent.filter(({service}) => service === name).map((message) => message.id)).size,
         }
         for (const [what, found] of Object.entries(count))
           if (found !== 1) broken.push(`round ${round}: ${name} has ${found} ${what}`)

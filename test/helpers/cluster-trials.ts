@@ -82,13 +82,13 @@ export function explainTrial(seed: number): Promise<string[]> {
 
       for (const {node, reason} of rejected as Row[]) {
         const {fair} = oracle.obstacles(guest, node, {localDisks})
-        if (meaningOf(reason)?.some((one) => fair.has(one)) !== true)
+        if (meaningOf(reason)?.some((obstacle) => fair.has(obstacle)) !== true)
           faults.push(`${guest.vmid} may not go to ${node}, for no reason: ${reason}`)
       }
 
       const node = die.pick(oracle.nodes())
       const named = await cluster.run([...argv, '--to', node, '--json'])
-      if (named.exitCode !== ((ranked as Row[]).some((one) => one.node === node) ? 0 : 8))
+      if (named.exitCode !== ((ranked as Row[]).some((row) => row.node === node) ? 0 : 8))
         faults.push(`${guest.vmid} --to ${node}: exit ${named.exitCode}, against the list`)
     }
 
@@ -240,9 +240,9 @@ function canLeave(
   guests: readonly GuestRecord[],
   request: {localDisks: boolean; ceiling: number},
 ): boolean {
-  const targets = oracle.nodes().filter((one) => one !== node)
+  const targets = oracle.nodes().filter((target) => target !== node)
   const ways = guests.map((guest) =>
-    targets.filter((to) => [...oracle.obstacles(guest, to, request).fair].every((one) => one === 'memory')),
+    targets.filter((to) => [...oracle.obstacles(guest, to, request).fair].every((obstacle) => obstacle === 'memory')),
   )
   const rules = [...oracle.world.store.of('haRules').values()].filter((rule) => rule['affinity'] === 'negative')
   const loads = new Map(targets.map((to) => [to, oracle.promised(to) + oracle.base(to) + 0.02 * oracle.total(to)]))

@@ -64,9 +64,9 @@ export function containerFolder(): ContainerFolder {
     execFileSync('mknod', ['-m', '666', path.join(root, 'dev', name), 'c', '1', minor])
   // Folders of their own, because other programs write to those of this computer at the same time.
   const own = ['root', 'mnt'].map((name) => path.join(root, name))
-  for (const one of own) mount('-t', 'tmpfs', 'tmpfs', one)
+  for (const ownFolder of own) mount('-t', 'tmpfs', 'tmpfs', ownFolder)
   const empty = (): void => {
-    const files = own.flatMap((one) => fs.readdirSync(one).map((name) => path.join(one, name)))
+    const files = own.flatMap((ownFolder) => fs.readdirSync(ownFolder).map((name) => path.join(ownFolder, name)))
     for (const file of [...files, path.join(root, 'usr/local/bin/homelab')])
       fs.rmSync(file, {recursive: true, force: true})
   }

@@ -99,7 +99,7 @@ export async function copyKills(
       afterMs: (Math.max(0, moment - 1) / AFTERWARDS) * usualMs,
       begin: isCut ? () => lab.s3.cut(outage) : kill,
     })
-    lab.s3.mend()
+    lab.s3.repair()
     if (!hit.isInterrupted) {
       usualMs = hit.afterMs
       continue
@@ -161,7 +161,7 @@ async function copying(
   let arrivedAt: number | undefined
   const look = setInterval(() => {
     const arrived =
-      place === 'cloud' ? lab.s3.received - before : unfinished(lab).reduce((sum, one) => sum + one.size, 0)
+      place === 'cloud' ? lab.s3.received - before : unfinished(lab).reduce((sum, partial) => sum + partial.size, 0)
     if (arrived >= afterBytes) arrivedAt ??= performance.now()
     if (arrivedAt === undefined || performance.now() - arrivedAt < afterMs) return
     clearInterval(look)

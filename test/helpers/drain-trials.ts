@@ -92,6 +92,6 @@ async function drainTrial(seed: number): Promise<{wrongs: string[]; kills: numbe
   return {wrongs: [...wrongs, ...calm.wrongs, ...lab.wrongs], kills}
 }
 
-function differ(one: object, other: object): boolean {
-  return JSON.stringify(one) !== JSON.stringify(other)
+function differ(first: object, other: object): boolean {
+  return JSON.stringify(first) !== JSON.stringify(other)
 }

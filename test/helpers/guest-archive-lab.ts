@@ -63,7 +63,7 @@ export class GuestArchiveLab {
       this.#made = volume
     }
 
-    for (const name of fs.readdirSync(this.folder).filter((one) => one.endsWith('.vma'))) {
+    for (const name of fs.readdirSync(this.folder).filter((fileName) => fileName.endsWith('.vma'))) {
       const volume = {...this.#made!, volid: `nas:backup/${name}`, format: 'vma', used: fs.statSync(this.at(name)).size}
       if (this.#volumes.get(volumeKey(volume)) === undefined) this.#volumes.put(volumeKey(volume), volume)
     }

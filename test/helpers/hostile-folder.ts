@@ -170,7 +170,7 @@ export async function hostileTrials({
   const problems: string[] = []
   let good = 0
   try {
-    for (const one of [source, path.join(outside, 'etc'), at('evil')]) fs.mkdirSync(one, {recursive: true})
+    for (const directory of [source, path.join(outside, 'etc'), at('evil')]) fs.mkdirSync(directory, {recursive: true})
     fs.writeFileSync(path.join(outside, 'etc/passwd'), 'root')
     const evil = evilArchives(at('evil'), outside, source)
     const service: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [source], exclude: []}

@@ -59,11 +59,11 @@ export function makeService(die: Dice, name: string, folder: string): LiarServic
 /** A Compose file with the folders as volumes `SERVICE_FOLDER`, and the files as bind mounts. */
 function projectOf(name: string, paths: readonly string[]): string {
   const isFolder = (file: string): boolean => fs.statSync(file).isDirectory()
-  const volumes = paths.filter((one) => isFolder(one)).map((one) => path.basename(one))
+  const volumes = paths.filter((dataPath) => isFolder(dataPath)).map((dataPath) => path.basename(dataPath))
   const mounts = paths.map((target) =>
     isFolder(target) ? {type: 'volume', source: path.basename(target), target} : {type: 'bind', source: target, target},
   )
-  const named = Object.fromEntries(volumes.map((one) => [one, {name: `${name}_${one}`}]))
+  const named = Object.fromEntries(volumes.map((volume) => [volume, {name: `${name}_${volume}`}]))
   return JSON.stringify({name, services: {app: {image: 'app', volumes: mounts}}, volumes: named})
 }
 

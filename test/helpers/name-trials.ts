@@ -218,7 +218,7 @@ async function nameTrial(
     }
 
     const names = guests().map(nameOf)
-    for (const name of NAMES) if (names.filter((one) => one === name).length > 1) wrongs.push(`two guests are ${name}`)
+    for (const name of NAMES) if (names.filter((other) => other === name).length > 1) wrongs.push(`two guests are ${name}`)
     if (ends.includes('ambiguous-name') || ends.includes('unexpected'))
       wrongs.push('a command does not know what to do')
     if (wrongs.length > 0) return [`seed ${seed}: ${wrongs.join(', ')} after:`, ...history]

@@ -95,7 +95,7 @@ export class NeededPrivileges {
     if (needed === undefined) return undefined
     const tried = new Set<Grant>()
     for (;;) {
-      const [grant] = needed.filter((one: Grant) => !tried.has(one)).toSorted((a, b) => powerOf(b) - powerOf(a))
+      const [grant] = needed.filter((candidate: Grant) => !tried.has(candidate)).toSorted((a, b) => powerOf(b) - powerOf(a))
       if (grant === undefined) return needed.toSorted()
       tried.add(grant)
       const others: readonly Grant[] = needed.filter((other) => other !== grant)

@@ -161,6 +161,6 @@ export class NodeLab {
   }
 
   #file(node: string, name: string): string {
-    return path.join(this.#folder, this.#nodes.find((one) => one.node === node)!.ip, name)
+    return path.join(this.#folder, this.#nodes.find((member) => member.node === node)!.ip, name)
   }
 }

@@ -180,11 +180,11 @@ export class Oracle {
         continue
       }
 
-      const others = members.filter((one) => one !== sid).map((one) => this.guest(Number(one.split(':')[1]))?.node)
+      const others = members.filter((member) => member !== sid).map((member) => this.guest(Number(member.split(':')[1]))?.node)
       if (rule['affinity'] === 'negative' && others.includes(to)) hard.add('affinity')
       if (rule['affinity'] === 'positive' && !others.includes(to)) fair.add('affinity')
       // What moves along may not get there.
-      if (rule['affinity'] === 'positive') for (const one of ALL) fair.add(one)
+      if (rule['affinity'] === 'positive') for (const obstacle of ALL) fair.add(obstacle)
     }
   }
 
@@ -196,7 +196,7 @@ export class Oracle {
     hard: Set<Obstacle>,
     fair: Set<Obstacle>,
   ): void {
-    const nodes = new Map(text.split(',').map((one) => [one.split(':')[0]!, Number(one.split(':')[1] ?? 0)]))
+    const nodes = new Map(text.split(',').map((entry) => [entry.split(':')[0]!, Number(entry.split(':')[1] ?? 0)]))
     if (strict && !nodes.has(to)) hard.add('ha')
     const own = nodes.get(to) ?? -1
     const better = [...nodes].some(([node, priority]) => priority > own && this.isUp(node) && !this.inMaintenance(node))

@@ -9,11 +9,11 @@ const runs = (guest: PlacementGuest): boolean => !guest.template && guest.status
 export const memoryOf = (guest: PlacementGuest): number => (runs(guest) ? (guest.memoryBytes ?? 0) : 0)
 
 function isShared(storage: string, {storages}: PlacementFacts): boolean {
-  return storages.some((one) => one.storage === storage && one.shared)
+  return storages.some((candidate) => candidate.storage === storage && candidate.shared)
 }
 
 function isUp(name: string, {nodes}: PlacementFacts): boolean {
-  const node = nodes.find((one) => one.node === name)
+  const node = nodes.find((candidate) => candidate.node === name)
   return node?.status === 'online' && node.haState !== 'maintenance'
 }
 
@@ -39,12 +39,12 @@ export function staticFaults(
   policy: PlacementPolicy,
 ): string[] {
   const faults: string[] = []
-  const node = facts.nodes.find((one) => one.node === to)
+  const node = facts.nodes.find((candidate) => candidate.node === to)
   if (node === undefined || !isUp(to, facts)) return [`${to} is not there`]
   for (const disk of guest.needs?.disks ?? []) {
     const copied = disk.kind === 'disk' && !isShared(disk.storage, facts)
     const name = copied ? (policy.storageMap?.[disk.storage] ?? disk.storage) : disk.storage
-    const storage = facts.storages.find((one) => one.node === to && one.storage === name)
+    const storage = facts.storages.find((candidate) => candidate.node === to && candidate.storage === name)
     if (!storage?.available) faults.push(`${name} is not on ${to}`)
     else if (copied && !storage.content.includes(guest.type === 'qemu' ? 'images' : 'rootdir'))
       faults.push(`${name} on ${to} takes no disks`)
@@ -98,11 +98,11 @@ export function crowdFaults(
   for (const {affinity, name, vmids} of facts.rules.resourceAffinities) {
     if (affinity === 'positive') continue
     const members = facts.guests.filter(({vmid}) => vmids.has(vmid))
-    for (const [index, one] of members.entries()) {
+    for (const [index, member] of members.entries()) {
       for (const other of members.slice(index + 1)) {
-        const meet = where(one).find((node) => where(other).includes(node))
-        const met = one.node === other.node && meet === one.node
-        if (meet !== undefined && !met) faults.push(`${name}: ${one.vmid} meets ${other.vmid} on ${meet}`)
+        const meet = where(member).find((node) => where(other).includes(node))
+        const met = member.node === other.node && meet === member.node
+        if (meet !== undefined && !met) faults.push(`${name}: ${member.vmid} meets ${other.vmid} on ${meet}`)
       }
     }
   }
@@ -113,9 +113,9 @@ export function crowdFaults(
 /** Guests that positive rules tie together, by rule chains. */
 export function tiedTo(vmid: number, facts: PlacementFacts): PlacementGuest[] {
   const tied = [vmid]
-  for (const one of tied) {
+  for (const tiedGuest of tied) {
     for (const {affinity, vmids} of facts.rules.resourceAffinities)
-      if (affinity === 'positive' && vmids.has(one)) tied.push(...[...vmids].filter((other) => !tied.includes(other)))
+      if (affinity === 'positive' && vmids.has(tiedGuest)) tied.push(...[...vmids].filter((other) => !tied.includes(other)))
   }
 
   return facts.guests.filter((guest) => tied.includes(guest.vmid))
@@ -144,7 +144,7 @@ export function playMoves(
   const at = new Map(facts.guests.map((guest) => [guest.vmid, [guest.node]]))
   const where = (guest: PlacementGuest): readonly string[] => at.get(guest.vmid) ?? []
   const room = new Map(
-    facts.storages.map((one) => [`${one.node}/${one.storage}`, (one.totalBytes ?? Infinity) - (one.usedBytes ?? 0)]),
+    facts.storages.map((storage) => [`${storage.node}/${storage.storage}`, (storage.totalBytes ?? Infinity) - (storage.usedBytes ?? 0)]),
   )
   const before = loads(facts, ({node}) => [node])
   const waiting = groups(moves)
@@ -213,7 +213,7 @@ export function mostThatLeave(
     if (tieFaults(facts, moved).length > 0) return false
     const now = loads(facts, where)
     for (const node of new Set(moved.values())) {
-      const memory = facts.nodes.find((one) => one.node === node)?.memoryBytes
+      const memory = facts.nodes.find((candidate) => candidate.node === node)?.memoryBytes
       const added = facts.guests.some((guest) => moved.get(guest.vmid) === node && memoryOf(guest) > 0)
       if (added && (memory === undefined || (now.get(node) ?? 0) > memory * policy.memoryCeiling)) return false
     }

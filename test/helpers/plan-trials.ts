@@ -46,7 +46,7 @@ export function tryPlans(seed: number): string[] {
           Math.min(
             ...tiedTo(vmid, facts)
               .filter(({node}) => leaving.includes(node))
-              .map((one) => one.vmid),
+              .map((guest) => guest.vmid),
           ),
         ),
     )
@@ -78,7 +78,7 @@ function drainFaults(
   if (reported.sort((a, b) => a - b).join() !== here.sort((a, b) => a - b).join())
     faults.push(`guests forgotten or told twice: ${reported.join()} of ${here.join()}`)
   for (const {to, vmid} of plan.moves) {
-    const guest = facts.guests.find((one) => one.vmid === vmid)!
+    const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (leaving.has(to)) faults.push(`${vmid} goes to ${to}, which is to be empty`)
     if (!mayLeave(guest, facts, policy)) faults.push(`${vmid} may not leave`)
     faults.push(...staticFaults(guest, to, facts, policy).map((fault) => `${vmid}: ${fault}`))
@@ -134,8 +134,8 @@ function returnFaults(
   const back = planReturn(now, origins, policy)
   const faults = playMoves(now, policy, back.moves, parallel, dice(seed + 2))
   for (const {to, vmid} of back.moves) {
-    const guest = now.guests.find((one) => one.vmid === vmid)!
-    if (facts.guests.find((one) => one.vmid === vmid)?.node !== to) faults.push(`${vmid} goes to ${to} instead of home`)
+    const guest = now.guests.find((candidate) => candidate.vmid === vmid)!
+    if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to) faults.push(`${vmid} goes to ${to} instead of home`)
     faults.push(...staticFaults(guest, to, now, policy).map((fault) => `back: ${vmid}: ${fault}`))
   }
 
@@ -163,7 +163,7 @@ function shuffleFaults(facts: PlacementFacts, policy: PlacementPolicy, die: Dice
     ...tieFaults(facts, new Map(plan.moves.map(({to, vmid}) => [vmid, to]))),
   ]
   for (const {to, vmid} of plan.moves) {
-    const guest = facts.guests.find((one) => one.vmid === vmid)!
+    const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (!mayLeave(guest, facts, policy)) faults.push(`${vmid} may not leave`)
     faults.push(...staticFaults(guest, to, facts, policy).map((fault) => `${vmid}: ${fault}`))
   }
@@ -179,7 +179,7 @@ function rebalanceFaults(facts: PlacementFacts, policy: PlacementPolicy, paralle
   if (plan.moves.length > 0 && plan.imbalanceAfter > plan.imbalanceBefore - 0.0099 * plan.moves.length)
     faults.push('moves for nothing')
   for (const {to, vmid} of plan.moves) {
-    const guest = facts.guests.find((one) => one.vmid === vmid)!
+    const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (!mayLeave(guest, facts, policy)) faults.push(`rebalance: ${vmid} may not leave`)
     faults.push(...staticFaults(guest, to, facts, policy).map((fault) => `rebalance: ${vmid}: ${fault}`))
   }

@@ -57,8 +57,8 @@ export function randomCluster(seed: number, small: boolean): RandomCluster {
   const guests = Array.from({length: count}, (_, index) => randomGuest(die, 100 + index, names, small, strict))
   const fill = die.pick([0.3, 0.5, 0.7, 0.85, 0.95])
   const configured = (node: string) =>
-    guests.reduce((sum, one) => sum + (one.node === node && one.status !== 'stopped' ? (one.memoryBytes ?? 0) : 0), 0)
-  const all = guests.reduce((sum, one) => sum + (one.status === 'stopped' ? 0 : (one.memoryBytes ?? 0)), 0)
+    guests.reduce((sum, guest) => sum + (guest.node === node && guest.status !== 'stopped' ? (guest.memoryBytes ?? 0) : 0), 0)
+  const all = guests.reduce((sum, guest) => sum + (guest.status === 'stopped' ? 0 : (guest.memoryBytes ?? 0)), 0)
   const nodes = names.map((node): PlacementNode => {
     const status = die.chance(0.03) ? 'offline' : die.chance(0.02) ? 'unknown' : 'online'
     const memoryBytes = Math.max(
@@ -209,7 +209,7 @@ function randomRules(die: Dice, guests: readonly PlacementGuest[], names: readon
     if (together && die.chance(0.6)) {
       const [first] = vmids
       const home = guests.find(({vmid}) => vmid === first)?.node
-      for (const vmid of vmids) if (guests.find((one) => one.vmid === vmid)?.node !== home) vmids.delete(vmid)
+      for (const vmid of vmids) if (guests.find((guest) => guest.vmid === vmid)?.node !== home) vmids.delete(vmid)
     }
 
     return {name: `with-${index}`, affinity: together ? 'positive' : 'negative', vmids}

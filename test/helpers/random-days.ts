@@ -112,7 +112,7 @@ class World {
   }
 
   at(at: number, go: () => void): void {
-    const place = this.#waiting.findLastIndex((one) => one.at <= at)
+    const place = this.#waiting.findLastIndex((waiter) => waiter.at <= at)
     this.#waiting.splice(place + 1, 0, {at, go})
   }
 
@@ -136,24 +136,24 @@ class World {
 
   start(): Process {
     const state = new NotedState(this.database, () => this.now, process.pid)
-    const one = {isAlive: true, runs: state.held} as {-readonly [K in keyof Process]: Process[K]}
+    const spawned = {isAlive: true, runs: state.held} as {-readonly [K in keyof Process]: Process[K]}
     const sleep = (ms: number): Promise<void> =>
-      new Promise((resolve) => this.at(this.now + Math.max(0, ms), () => one.isAlive && resolve()))
+      new Promise((resolve) => this.at(this.now + Math.max(0, ms), () => spawned.isAlive && resolve()))
     const timing = {now: () => this.now, random: () => this.random.next(), sleep}
     const drivers = memoryDrivers(
       () => this.storage,
       (name) => this.source(name, sleep),
     )
-    one.autopilot = new StubAutopilot({database: this.database, state, timing, drivers, settings: SETTINGS})
-    one.autopilot.with(Updaters, {of: async ({name}: ServiceSettings) => ok(this.updater(name, sleep))})
-    this.processes.add(one)
-    return one
+    spawned.autopilot = new StubAutopilot({database: this.database, state, timing, drivers, settings: SETTINGS})
+    spawned.autopilot.with(Updaters, {of: async ({name}: ServiceSettings) => ok(this.updater(name, sleep))})
+    this.processes.add(spawned)
+    return spawned
   }
 
-  kill(one: Process): void {
-    one.isAlive = false
-    this.processes.delete(one)
-    for (const run of one.runs) this.database.run("update locks set holder = '0' where run = ?", run)
+  kill(victim: Process): void {
+    victim.isAlive = false
+    this.processes.delete(victim)
+    for (const run of victim.runs) this.database.run("update locks set holder = '0' where run = ?", run)
   }
 
   private source(name: string, sleep: (ms: number) => Promise<void>): Source {
@@ -322,7 +322,7 @@ async function checkPromise(world: World): Promise<void> {
 function missing({calm, made}: World): string[] {
   const hours = [1, 2, 3, 4].map((hour) => START + 30 * MINUTE + (hour - 1) * HOUR)
   return hours.flatMap((from) => {
-    const isPossible = calm.some((one) => Math.min(one.to, from + HOUR) - Math.max(one.from, from) >= ENOUGH)
+    const isPossible = calm.some((period) => Math.min(period.to, from + HOUR) - Math.max(period.from, from) >= ENOUGH)
     return NAMES.flatMap((name) =>
       !isPossible || made.some(({receipt: {time}, service}) => service === name && time >= from && time <= from + HOUR)
         ? []

@@ -180,7 +180,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
   if (running) left.set(node, (left.get(node) ?? 0) - mib * 1024 ** 2)
   const storage = die.pick(
     ['nas', 'nas', 'nas', 'half', 'local', 'local-lvm', 'fast'].filter(
-      (one) => storageNodes[one]?.includes(node) ?? true,
+      (candidate) => storageNodes[candidate]?.includes(node) ?? true,
     ),
   )
   const volume = (index: number, on = storage): string => {
@@ -322,20 +322,20 @@ function randomHa(
   }
 
   if (version === '9.2' && free.size > 1) {
-    const [one, ...rest] = [...free]
-    const together = rest.filter(({node}) => node === one!.node)
-    const apart = rest.filter(({node}) => node !== one!.node)
+    const [first, ...rest] = [...free]
+    const together = rest.filter(({node}) => node === first!.node)
+    const apart = rest.filter(({node}) => node !== first!.node)
     if (together.length > 0 && die.chance(0.5))
       rules.set('together', {
         type: 'resource-affinity',
         affinity: 'positive',
-        resources: [one!, together[0]!].map(sid).join(),
+        resources: [first!, together[0]!].map(sid).join(),
       })
     if (apart.length > 0)
       rules.set('apart', {
         type: 'resource-affinity',
         affinity: 'negative',
-        resources: [one!, apart[0]!].map(sid).join(),
+        resources: [first!, apart[0]!].map(sid).join(),
       })
   }
 

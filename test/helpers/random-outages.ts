@@ -139,17 +139,17 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
         },
       })
   const {signal} = new AbortController()
-  const isBlamed = (thing: Thing): boolean => NEEDS[thing].some((one) => broken.has(one) || isBlamed(one))
+  const isBlamed = (thing: Thing): boolean => NEEDS[thing].some((dependency) => broken.has(dependency) || isBlamed(dependency))
   const change = (): void => {
     const thing = die.pick(THINGS)
     if (!broken.delete(thing)) broken.add(thing)
-    for (const one of THINGS) {
-      const from = since.get(one)
-      const isBroken = broken.has(one) && !isBlamed(one)
+    for (const subject of THINGS) {
+      const from = since.get(subject)
+      const isBroken = broken.has(subject) && !isBlamed(subject)
       if (isBroken === (from !== undefined)) continue
-      if (isBroken) since.set(one, clock.now())
-      else since.delete(one)
-      if (from !== undefined && clock.now() - from > (threshold + 1) * INTERVAL_MS) outages.push({thing: one, from})
+      if (isBroken) since.set(subject, clock.now())
+      else since.delete(subject)
+      if (from !== undefined && clock.now() - from > (threshold + 1) * INTERVAL_MS) outages.push({thing: subject, from})
     }
   }
   const check = async (): Promise<void> => {

@@ -96,7 +96,7 @@ function withoutRepetition(uses: readonly RecordedUse[]): readonly RecordedUse[]
   let left = uses.toSorted((a, b) => b.options.length - a.options.length)
   for (const use of left) {
     const others = left.filter((other) => other !== use)
-    const follows = (one: RecordedUse): boolean => String(grantsFor(one.options, others)) === String(one.grants)
+    const follows = (candidate: RecordedUse): boolean => String(grantsFor(candidate.options, others)) === String(candidate.grants)
     if (others.length > 0 && uses.every(follows)) left = others
   }
 

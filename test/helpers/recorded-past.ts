@@ -30,15 +30,15 @@ export function recordPast(database: Database, services: readonly PastService[],
   database.transaction(() => {
     for (const [index, {name, outages = [], problem, responseMs, state = 'up'}] of services.entries()) {
       const id = index + 1
-      const one = SURROUNDINGS.find((other) => other.name === name) ?? monitored('service', name)
+      const subject = SURROUNDINGS.find((other) => other.name === name) ?? monitored('service', name)
       const since = now - (state === 'up' ? 12 * DAY_MS : 25 * MINUTE_MS)
       database.run(
         `insert into health (id, kind, key, state, since, checked_at, count, problem, response_ms)
           values (?, ?, ?, ?, ?, ?, 0, ?, ?)`,
         ...[
           id,
-          one.kind,
-          one.key,
+          subject.kind,
+          subject.key,
           state,
           since,
           now - 20_000,

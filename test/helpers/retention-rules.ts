@@ -106,9 +106,9 @@ export function marksByDefinition(items: readonly Retained[], keep: Retention, z
   const counted = items.filter((item) => item.protected !== true && item.group !== undefined)
   const marks = new Map<Retained, 'keep' | 'remove'>()
   const periods = new Map(counted.map((item) => [item, periodsOf(item.time, zone)]))
-  const isNewer = (one: Retained, other: Retained): boolean =>
-    one.group === other.group &&
-    (one.time > other.time || (one.time === other.time && items.indexOf(one) < items.indexOf(other)))
+  const isNewer = (backup: Retained, other: Retained): boolean =>
+    backup.group === other.group &&
+    (backup.time > other.time || (backup.time === other.time && items.indexOf(backup) < items.indexOf(other)))
 
   for (const rule of KEEP_RULES) {
     const number = keep[rule] ?? 0

@@ -147,7 +147,7 @@ function runAndCapture(argv: string[], config: Config, stripAnsi: boolean): Retu
 async function sourcesFor(runtime: Runtime): Promise<Config> {
   const loaded = await configuration()
   // Help changes the names of what it shows.
-  const copy = <T extends object>(one: T): T => ({...one})
+  const copy = <T extends object>(original: T): T => ({...original})
   return Object.create(loaded, {
     commandIDs: {value: loaded.commandIDs},
     options: {value: {...loaded.options, runtime}},

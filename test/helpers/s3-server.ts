@@ -64,7 +64,7 @@ export class S3Server {
   }
 
   /** Lets the server work from now on. */
-  mend(): void {
+  repair(): void {
     this.cutAfter = Number.POSITIVE_INFINITY
     this.outage = undefined
   }
@@ -140,7 +140,7 @@ export class S3Server {
     })
     send(
       response,
-      `<ListBucketResult><Name>${bucket}</Name><Prefix>${prefix}</Prefix><KeyCount>${page.length}</KeyCount><IsTruncated>${next !== undefined}</IsTruncated>${next === undefined ? '' : `<NextContinuationToken>${next}</NextContinuationToken>`}${contents.join('')}${[...folders].map((one) => `<CommonPrefixes><Prefix>${one}</Prefix></CommonPrefixes>`).join('')}</ListBucketResult>`,
+      `<ListBucketResult><Name>${bucket}</Name><Prefix>${prefix}</Prefix><KeyCount>${page.length}</KeyCount><IsTruncated>${next !== undefined}</IsTruncated>${next === undefined ? '' : `<NextContinuationToken>${next}</NextContinuationToken>`}${contents.join('')}${[...folders].map((commonPrefix) => `<CommonPrefixes><Prefix>${commonPrefix}</Prefix></CommonPrefixes>`).join('')}</ListBucketResult>`,
     )
   }
 }

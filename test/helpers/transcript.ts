@@ -98,7 +98,7 @@ export async function playScene(
           cluster,
           argv,
           more,
-          answers.split('|').map((one) => one.trim()),
+          answers.split('|').map((candidate) => candidate.trim()),
         )
   }
 
@@ -112,7 +112,7 @@ export async function playScene(
           () => type(line),
           async () => {
             await cluster.simulator.reset()
-            for (const one of typed) await type(one)
+            for (const candidate of typed) await type(candidate)
           },
         )
         lines.splice(0, Infinity, ...before, line, ...ends)

@@ -85,9 +85,9 @@ class UpgradeLab {
   pass(milliseconds: number): void {
     this.clock.advance(Math.ceil(milliseconds))
     const now = this.clock.now()
-    for (const {at, forMs, node} of this.failures.filter((one) => one.at <= now))
+    for (const {at, forMs, node} of this.failures.filter((candidate) => candidate.at <= now))
       this.off(this.nodes.get(node)!, at + forMs)
-    this.failures = this.failures.filter((one) => one.at > now)
+    this.failures = this.failures.filter((candidate) => candidate.at > now)
     for (const node of this.nodes.values()) {
       if (node.installsUntil !== undefined && node.installsUntil <= now) {
         delete node.installsUntil
@@ -123,7 +123,7 @@ class UpgradeLab {
       inspect: async (name): Promise<NodeView> =>
         mortal.look(() => {
           const node = on(name)
-          const members = [...this.nodes].map(([one, {offUntil}]) => ({node: one, online: offUntil === undefined}))
+          const members = [...this.nodes].map(([candidate, {offUntil}]) => ({node: candidate, online: offUntil === undefined}))
           return {
             node: name,
             cluster: members.some(({online}) => online)
@@ -131,7 +131,7 @@ class UpgradeLab {
                   quorate: this.isQuorate(),
                   members,
                   hasHa: false,
-                  votes: new Map([...this.nodes].map(([one, {votes}]) => [one, votes])),
+                  votes: new Map([...this.nodes].map(([candidate, {votes}]) => [candidate, votes])),
                   ...(this.device !== undefined && {device: {state: '', ...this.device}}),
                 })
               : err(failure('unreachable', 'no node answers')),
@@ -275,7 +275,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
       const {results} = (
         await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal})
       )._unsafeUnwrap()
-      const failed = results.find((one) => !one.ok)
+      const failed = results.find((result) => !result.ok)
       if (failed === undefined) {
         for (const [name, {away, oldKernel, restarts, updated}] of nodes)
           if (away || oldKernel || !updated || restarts > 1) wrongs.push(`${name} ends as ${lab.state()}`)

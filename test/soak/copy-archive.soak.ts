@@ -32,8 +32,8 @@ class Needs {
         if (Number(rest.split(' ')[2]) !== group) continue
         const [, kib] = /VmHWM:\s+(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
         this.memory.set(name, Math.max(this.memory.get(name) ?? 0, Number(kib ?? 0) / 1024))
-        for (const one of fs.readdirSync(`/proc/${pid}/fd`)) {
-          const file = `/proc/${pid}/fd/${one}`
+        for (const descriptor of fs.readdirSync(`/proc/${pid}/fd`)) {
+          const file = `/proc/${pid}/fd/${descriptor}`
           if (fs.readlinkSync(file).endsWith(' (deleted)')) files += fs.statSync(file).size / MIB
         }
       } catch {
@@ -45,7 +45,7 @@ class Needs {
   }
 
   get total(): number {
-    return [...this.memory.values()].reduce((sum, one) => sum + one, 0)
+    return [...this.memory.values()].reduce((sum, bytes) => sum + bytes, 0)
   }
 }
 
@@ -101,8 +101,8 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       const first = await copied()
       const file = fs.openSync(disk, 'r+')
       const changes = Math.round((SIZE * CHANGED) / PIECE)
-      for (let one = 0; one < changes; one++)
-        fs.writeSync(file, randomBytes(PIECE * MIB), 0, PIECE * MIB, Math.floor((one / changes) * (SIZE - PIECE)) * MIB)
+      for (let change = 0; change < changes; change++)
+        fs.writeSync(file, randomBytes(PIECE * MIB), 0, PIECE * MIB, Math.floor((change / changes) * (SIZE - PIECE)) * MIB)
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {

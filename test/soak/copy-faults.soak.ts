@@ -12,7 +12,7 @@ let expired: TestCertificate
 
 interface Fault {
   readonly place: 'attic' | 'cloud' | 'usb'
-  /** Breaks something, and returns how to mend it. */
+  /** Breaks something, and returns how to repair it. */
   break(lab: CopyLab): () => void
   /** What the next copy or `status` has to say. */
   readonly says: RegExp
@@ -31,7 +31,7 @@ const mount = (lab: CopyLab, options: string): (() => void) => {
 }
 /** The files of the only copy on the USB disk whose names end like this. */
 const copied = (lab: CopyLab, end: string): string => {
-  const name = fs.readdirSync(lab.at('usb/photos')).find((one) => one.endsWith(end))
+  const name = fs.readdirSync(lab.at('usb/photos')).find((fileName) => fileName.endsWith(end))
   return lab.at(`usb/photos/${name}`)
 }
 const change = (file: string, edit: (data: Buffer) => Buffer): (() => void) => {
@@ -184,7 +184,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     says: /"copies":\["cloud"\]/,
     break(lab) {
       lab.s3.cutAfter = 100_000
-      return () => lab.s3.mend()
+      return () => lab.s3.repair()
     },
   },
   'a server that has stopped answering': {
@@ -192,7 +192,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     says: /not copied to cloud: restic made no progress/,
     break(lab) {
       lab.s3.outage = 'silent'
-      return () => lab.s3.mend()
+      return () => lab.s3.repair()
     },
   },
   'a damaged pack': {
@@ -239,7 +239,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 describe('copies under injected faults', function () {
   this.timeout(600_000)
   let lab: CopyLab
-  let mend: () => void
+  let repair: () => void
   before(async () => {
     certificate = await selfSigned('localhost')
     expired = await selfSigned('localhost', Date.now() - 2 * DAY_MS)
@@ -249,26 +249,26 @@ describe('copies under injected faults', function () {
     lab.prepareCloud()
   })
   afterEach(async () => {
-    mend()
+    repair()
     await lab.s3.stop()
     fs.rmSync(lab.home, {recursive: true, force: true, maxRetries: 10})
   })
 
   for (const [name, fault] of Object.entries(FAULTS))
     it(name, async () => {
-      mend = () => {}
+      repair = () => {}
       lab.configure([lab[fault.place]])
       expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal([fault.place])
       const undo = fault.break(lab)
-      mend = () => {
-        mend = () => {}
+      repair = () => {
+        repair = () => {}
         undo()
       }
       const {now} = lab
       lab.now = () => now() + 1.5 * DAY_MS
       const status = () => lab.run('status', 'photos')
       const said = JSON.stringify([await status(), await lab.run('backup', 'run'), await status()])
-      mend()
+      repair()
       expect(said).to.satisfy((text: string) => fault.says.test(text), said)
       // Whatever it was: as soon as it is over, the next copy is made, and everything comes back.
       lab.now = () => now() + 3 * DAY_MS

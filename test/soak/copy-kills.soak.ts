@@ -33,8 +33,8 @@ async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number},
 
 function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]): void {
   expect(results.flatMap(({broken}) => broken)).to.deep.equal([])
-  const sent = results.flatMap((one) => one.sent)
-  expect(sent.reduce((sum, one) => sum + one, 0) / sent.length).to.be.lessThan(MAX_SENT)
+  const sent = results.flatMap((result) => result.sent)
+  expect(sent.reduce((sum, share) => sum + share, 0) / sent.length).to.be.lessThan(MAX_SENT)
 }
 
 describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${seed})`, () => {

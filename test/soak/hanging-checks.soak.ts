@@ -90,7 +90,7 @@ describe(`${SERVICES} checks a second beside 20 that hang`, () => {
     const found = {
       services: counts.length,
       least: Math.min(...counts),
-      longestMs: pauses.reduce((longest, one) => Math.max(longest, one), 0),
+      longestMs: pauses.reduce((longest, pause) => Math.max(longest, pause), 0),
       memoryMib,
     }
     process.stdout.write(`    ${JSON.stringify({...found, seconds: (Date.now() - started) / 1000})}\n`)

@@ -145,7 +145,7 @@ describe('copies', () => {
 
   /** Changes a bit of the photos on the server. */
   function damageCloud(): void {
-    const [, data] = [...s3.objects].find(([key, one]) => key.includes('data/') && one.length > 300_000)!
+    const [, data] = [...s3.objects].find(([key, body]) => key.includes('data/') && body.length > 300_000)!
     data[1000] = data[1000]! ^ 1
   }
 

@@ -76,8 +76,8 @@ describe('copies', () => {
       return lab.run(...argv)
     }
     const states = async () =>
-      (await lab.run('backup', 'list')).result.flatMap((one: {place?: string; state: string}) =>
-        one.place === 'cloud' ? one.state : [],
+      (await lab.run('backup', 'list')).result.flatMap((backup: {place?: string; state: string}) =>
+        backup.place === 'cloud' ? backup.state : [],
       )
     for (const day of [0, 1, 2]) await onDay(day, 'backup', 'run')
     const [key, data] = photoPack()
@@ -507,7 +507,7 @@ describe('copies', () => {
     for (const {name} of copies) {
       const restored = await run('backup', 'restore', 'db', '--from', name, '--as', `db-${name}`, '--yes')
       expect(restored.exitCode, restored.stderr + restored.stdout).to.equal(0)
-      const [brought] = fs.readdirSync(archives.folder).filter((one) => one.endsWith('.vma'))
+      const [brought] = fs.readdirSync(archives.folder).filter((fileName) => fileName.endsWith('.vma'))
       expect(fs.readFileSync(archives.at(brought!)).equals(contents)).to.equal(true)
       fs.rmSync(archives.at(brought!))
     }
@@ -623,7 +623,7 @@ describe('copies', () => {
     configure([lab.usb])
     expect((await run('copy')).json().results[0]).to.include({isNew: true})
     expect(fs.readFileSync(lab.at(`usb/db/${name}`)).equals(fs.readFileSync(lab.at('contents')))).to.equal(true)
-    const [original] = fs.readdirSync(archives.folder).filter((one) => one.endsWith('.vma'))
+    const [original] = fs.readdirSync(archives.folder).filter((fileName) => fileName.endsWith('.vma'))
     fs.writeFileSync(archives.at(original!), 'the original')
     const restored = await run('restore', 'db', '--from', 'usb', '--as', 'db-usb', '--yes')
     expect(restored.exitCode, restored.stdout).to.equal(0)

@@ -67,7 +67,7 @@ describe('the storage estimate', () => {
     fs
       .readdirSync(folder, {recursive: true, encoding: 'utf8'})
       .map((name) => fs.statSync(path.join(folder, name)))
-      .reduce((sum, one) => sum + (one.isFile() ? one.size : 0), 0)
+      .reduce((sum, stats) => sum + (stats.isFile() ? stats.size : 0), 0)
 
   it('the estimate is within 30% of the space that restic and zstd use', async () => {
     const [source, archives, repository] = [

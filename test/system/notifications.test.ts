@@ -25,7 +25,7 @@ const programs = new Programs(process.env)
 function channelOf(type: string, settings: Readonly<Record<string, unknown>>): Channel {
   const isSecret = (entry: [string, unknown]): entry is [string, ReadSecret] => typeof entry[1] === 'function'
   const secrets = Object.entries(settings).filter(isSecret)
-  const kind = CHANNELS.find((one) => one.type === type)!
+  const kind = CHANNELS.find((candidate) => candidate.type === type)!
   return newChannel(kind, {name: type, on: new Set(EVENT_NAMES)}, settings, Object.fromEntries(secrets))
 }
 

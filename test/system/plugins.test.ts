@@ -63,7 +63,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     const options = {folder: at('app'), database: at('data')}
     const services = [
       {name: 'app', type: 'plugin', plugin: 'git-app', options, ...service},
-      ...BAD_ONES.map((one) => ({...one, health_checks: [{type: 'plugin', timeout: one.timeout}]})),
+      ...BAD_ONES.map((badPlugin) => ({...badPlugin, health_checks: [{type: 'plugin', timeout: badPlugin.timeout}]})),
     ]
     folder.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: at('backups')}, services, ...more}))
   }
@@ -87,7 +87,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     configure({})
     const {exitCode, result} = await run('backup', 'run')
     expect([exitCode, result.summary]).to.deep.equal([9, {ok: 1, failed: 4}])
-    expect(result.results.map((one: {error?: {message: string}}) => one.error?.message)).to.deep.equal([
+    expect(result.results.map((outcome: {error?: {message: string}}) => outcome.error?.message)).to.deep.equal([
       undefined,
       'plugin hangs: did not end within 1s',
       'plugin crashes: was stopped',
@@ -110,13 +110,13 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     const left = `/var/tmp/homelab-${killed}-app`
     // A restore may go on, and another user may have the other one.
     const others = [`/var/tmp/homelab-restore-${killed}-app`, `/var/tmp/homelab-${killed.slice(0, -4)}zzzz-app`]
-    for (const one of [left, ...others]) fs.mkdirSync(one)
+    for (const directory of [left, ...others]) fs.mkdirSync(directory)
     try {
       fs.writeFileSync(`${left}/database`, '')
       await run('backup', 'run', 'app')
-      expect([left, ...others].filter((one) => fs.existsSync(one))).to.deep.equal(others)
+      expect([left, ...others].filter((directory) => fs.existsSync(directory))).to.deep.equal(others)
     } finally {
-      for (const one of [left, ...others]) fs.rmSync(one, {recursive: true, force: true, maxRetries: 10})
+      for (const directory of [left, ...others]) fs.rmSync(directory, {recursive: true, force: true, maxRetries: 10})
     }
   })
 
@@ -139,7 +139,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     )
     const {result, stderr} = await run('check')
     expect([result[0].state, result[0].problem]).to.deep.equal(['down', 'plugin zfs: pool: tank; state: DEGRADED'])
-    expect(result.map((one: {state: string}) => one.state)).to.deep.equal(Array(5).fill('down'))
+    expect(result.map((row: {state: string}) => row.state)).to.deep.equal(Array(5).fill('down'))
     for (const name of Object.keys(BAD)) expect(stderr).to.contain(`cannot send alerts to ${name}: plugin ${name}: `)
     expect(sent).to.have.length(2)
     expect(sent[0]).to.match(/^PUT \/_matrix.*%21lab%3Alan.*4 other alerts/)

@@ -75,7 +75,7 @@ describe('programs that the autopilot starts', () => {
             {type: 'apprise', urls: `ntfys://${PHONE}@phone`, on: 'all'},
             {type: 'command', command: 'own-channel', on: 'all'},
             {type: 'plugin', plugin: 'own-plugin', options: {token: PHONE}, on: 'all'},
-          ].map((one) => ({...one, ...(one.type === 'email' && {smtp_user: 'a', smtp_password_env: 'SMTP_PASSWORD'})})),
+          ].map((channel) => ({...channel, ...(channel.type === 'email' && {smtp_user: 'a', smtp_password_env: 'SMTP_PASSWORD'})})),
           services: [
             {
               name: 'files',
@@ -140,7 +140,7 @@ describe('programs that the autopilot starts', () => {
     expect([...all].filter((name) => !seen.has(name))).to.have.members(['cp', 'loginctl', 'true'])
     for (const [name, secrets] of seen)
       expect(
-        [...secrets].filter((one) => OWN[name]?.includes(one) !== true),
+        [...secrets].filter((secret) => OWN[name]?.includes(secret) !== true),
         name,
       ).to.deep.equal([])
   })

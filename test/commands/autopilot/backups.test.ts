@@ -209,7 +209,7 @@ describe('autopilot', () => {
     const write = (pre: string) =>
       fs.writeFileSync(
         file(),
-        JSON.stringify({backup: {root: `${home}/backups`}, services: services.map((one) => ({...one, pre})), drills}),
+        JSON.stringify({backup: {root: `${home}/backups`}, services: services.map((service) => ({...service, pre})), drills}),
       )
     write('true')
     await run('backup', 'run', '--accept-changes')
@@ -248,16 +248,16 @@ describe('autopilot', () => {
     /** A backup of the computer `attic` in the same folder, newer than all others. */
     async function backUpElsewhere(): Promise<string> {
       const mine = ['state', 'secrets/backup-key'].map(at)
-      for (const one of mine) if (fs.existsSync(one)) fs.renameSync(one, `${one}.own`)
+      for (const ownPath of mine) if (fs.existsSync(ownPath)) fs.renameSync(ownPath, `${ownPath}.own`)
       etc('backups', 'attic')
       const later = {now: () => Date.now() + 60_000}
       const {stdout} = await cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, runtime: later})
       const id = JSON.parse(stdout).results[0].backup as string
       const manifest = at(`backups/etc/${id}.json`)
       fs.writeFileSync(manifest, JSON.stringify({...JSON.parse(fs.readFileSync(manifest, 'utf8')), computer: 'attic'}))
-      for (const one of mine) {
-        fs.rmSync(one, {recursive: true, maxRetries: 10})
-        if (fs.existsSync(`${one}.own`)) fs.renameSync(`${one}.own`, one)
+      for (const ownPath of mine) {
+        fs.rmSync(ownPath, {recursive: true, maxRetries: 10})
+        if (fs.existsSync(`${ownPath}.own`)) fs.renameSync(`${ownPath}.own`, ownPath)
       }
 
       etc('backups', 'now')
@@ -269,7 +269,7 @@ describe('autopilot', () => {
       const own = (await run('backup', 'run')).result.results[0].backup
       const other = await backUpElsewhere()
       expect(
-        (await run('backup', 'list')).result.map((one: {id: string; from?: string}) => [one.id, one.from]),
+        (await run('backup', 'list')).result.map((backup: {id: string; from?: string}) => [backup.id, backup.from]),
       ).to.deep.equal([
         [other, 'another computer (attic)'],
         [own, undefined],
@@ -322,7 +322,7 @@ describe('autopilot', () => {
       expect((await run('backup', 'verify')).exitCode).to.equal(0)
       const {backup: own} = (await run('backup', 'run', '--accept-changes')).result.results[0]
       const found = async () =>
-        (await run('backup', 'list')).result.map((one: {id: string; from?: string}) => [one.id, one.from])
+        (await run('backup', 'list')).result.map((backup: {id: string; from?: string}) => [backup.id, backup.from])
       expect(await found()).to.deep.equal([
         [own, undefined],
         [old, 'former VM 103'],
@@ -507,7 +507,7 @@ describe('autopilot', () => {
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
     const services = [{name: 'photos', type: 'generic', backup_paths: [photos], pre: waits}]
     fs.writeFileSync(photos, JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    for (const one of [file(), other]) fs.writeFileSync(one, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
+    for (const configFile of [file(), other]) fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
     const running = cluster.run(['autopilot', 'backup', 'run', '--file', photos, '--json'], {configDir: home})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
@@ -551,7 +551,7 @@ describe('autopilot', () => {
   it('resume requires an explicit project config file, because it may have changed since its approval', async () => {
     const here = path.join(home, 'project/homelab-autopilot.yaml')
     fs.mkdirSync(path.dirname(here))
-    for (const one of [file(), here]) fs.writeFileSync(one, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
+    for (const configFile of [file(), here]) fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
     const {run: id} = (await run('backup', 'run', '--file', here)).result
     const {exitCode, result} = await run('resume', id)
     expect([exitCode, result.error.hint]).to.deep.equal([

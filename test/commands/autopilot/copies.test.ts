@@ -84,7 +84,7 @@ describe('copies at other destinations', () => {
   }
 
   function damageNewest(): void {
-    const name = fs.readdirSync(at('main/photos')).findLast((one) => one.includes('.tar'))
+    const name = fs.readdirSync(at('main/photos')).findLast((fileName) => fileName.includes('.tar'))
     const data = fs.readFileSync(at(`main/photos/${name}`))
     data[30] = data[30]! ^ 1
     fs.writeFileSync(at(`main/photos/${name}`), data)
@@ -405,7 +405,7 @@ describe('copies at other destinations', () => {
       ])
       expect((await run('backup', 'verify', 'dns', '--from', 'second')).exitCode).to.equal(0)
       const volumes = cluster.simulator.world.store.of('volumes')
-      for (const one of [...volumes.values()]) if (one.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(one))
+      for (const volume of [...volumes.values()]) if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
       expect(await left()).to.include({state: 'problem'})
     })
 
@@ -440,7 +440,7 @@ describe('copies at other destinations', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
     const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily', owner: 'me'}
     const volumes = () => cluster.simulator.world.store.of('volumes')
-    const on = (storage: string): VolumeRecord[] => [...volumes().values()].filter((one) => one.storage === storage)
+    const on = (storage: string): VolumeRecord[] => [...volumes().values()].filter((volume) => volume.storage === storage)
     const put = (volume: VolumeRecord): void => void volumes().put(volumeKey(volume), volume)
     const status = async () => (await run('status', 'db')).result
 
@@ -452,7 +452,7 @@ describe('copies at other destinations', () => {
 
     /** Does what a sync job does: the snapshots keep their names and notes. */
     function sync(): void {
-      for (const one of on('pbs')) put({...one, storage: 'far', volid: one.volid.replace('pbs:', 'far:')})
+      for (const volume of on('pbs')) put({...volume, storage: 'far', volid: volume.volid.replace('pbs:', 'far:')})
     }
 
     beforeEach(async () => {
@@ -476,7 +476,7 @@ describe('copies at other destinations', () => {
       sync()
       expect(await status()).to.include({state: 'ok'})
       expect((await run('status', '--lost', 'home')).result[0]).to.include({place: 'offsite', state: 'ok'})
-      for (const one of on('pbs')) volumes().delete(volumeKey(one))
+      for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
       const restored = await run('backup', 'restore', 'db', '--from', 'offsite', '--as', 'again')
       expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
     })
@@ -485,9 +485,9 @@ describe('copies at other destinations', () => {
       it(`a finding names the held backup on the second server after a guest has shrunk${isSeen ? '' : ', even if the newer original is gone'}`, async () => {
         addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
         const [good] = on('pbs')
-        for (const one of [...volumes().values()])
-          if (one.vmid === good!.vmid && !one.volid.includes(':backup/'))
-            put({...one, used: 1e6, data: 1e6} as VolumeRecord)
+        for (const volume of [...volumes().values()])
+          if (volume.vmid === good!.vmid && !volume.volid.includes(':backup/'))
+            put({...volume, used: 1e6, data: 1e6} as VolumeRecord)
         await cluster.simulator.world.clock.advance(DAY_MS / 1000)
         await backUp(1)
         sync()
@@ -495,7 +495,7 @@ describe('copies at other destinations', () => {
         if (!isSeen) await run('backup', 'list')
         await status()
         await run('backup', 'verify', '--from', 'offsite')
-        for (const one of on('pbs')) volumes().delete(volumeKey(one))
+        for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
         for (const from of [[], ['--from', 'offsite']]) {
           const {stderr} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
           expect(stderr).to.contain(`--backup ${good!.volid.replace('pbs:', 'far:')}`)

@@ -359,13 +359,13 @@ describe('autopilot install', () => {
 })
 
 describe('the addresses of the dashboard', () => {
-  const one = (address: string, internal = false) => [
+  const interfaceWith = (address: string, internal = false) => [
     {address, internal, family: address.includes(':') ? 'IPv6' : 'IPv4', netmask: '', mac: '', cidr: null, scopeid: 0},
   ]
   const interfaces = {
-    lo: one('127.0.0.1', true),
-    eth0: [...one('192.168.1.5'), ...one('fd00::5'), ...one('fe80::5')],
-    docker0: one('172.17.0.1'),
+    lo: interfaceWith('127.0.0.1', true),
+    eth0: [...interfaceWith('192.168.1.5'), ...interfaceWith('fd00::5'), ...interfaceWith('fe80::5')],
+    docker0: interfaceWith('172.17.0.1'),
   } as never
   const names = (host: string, allowed: readonly string[] = [], from = interfaces) =>
     reachableHosts(host, allowed, from)

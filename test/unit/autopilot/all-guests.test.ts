@@ -46,7 +46,7 @@ describe('the guests of the cluster as services', () => {
     pve.stub(GuestRepository).config.callsFake(({vmid}) => okAsync((config[vmid] ?? {}) as never))
     pve.stub(TaskListService).list.callsFake(({guest: vmid}) => okAsync({tasks: vmid === '500' ? [{}] : []} as never))
     const known = (await new AllGuests(autopilot).refresh(ok(pve)))._unsafeUnwrap()
-    return known.map((one: KnownGuest) => `${one.service}${one.isGone ? ' gone' : ''}`)
+    return known.map((knownGuest: KnownGuest) => `${knownGuest.service}${knownGuest.isGone ? ' gone' : ''}`)
   }
   function backUp(service: string): void {
     const target = primaryTarget(DEFAULTS, serviceNamed(service))

@@ -61,7 +61,7 @@ describe('containers of a Compose project', () => {
       {status: 'running', health: 'unhealthy'},
       {status: 'paused'},
       {status: 'created'},
-    ].map((state) => containerProblems([service('web')], [container('web', state)]).map((one) => one.state))
+    ].map((state) => containerProblems([service('web')], [container('web', state)]).map((problem) => problem.state))
     expect(states.flat()).to.deep.equal([
       ...['starting', 'restarting', 'restarting'],
       ...['failed', 'failed', 'failed', 'failed', 'failed'],

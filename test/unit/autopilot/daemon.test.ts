@@ -289,10 +289,10 @@ describe('the daemon', () => {
   })
 
   it('the daemon starts runs that the dashboard requests', async () => {
-    const one = daemon()
-    expect(one.start('backup', ['photos'], stop.signal)._unsafeUnwrapErr().kind).to.equal('not-found')
-    expect(one.start('nothing', [], stop.signal)._unsafeUnwrapErr().kind).to.equal('usage')
-    const run = one.start('update', ['db'], stop.signal)._unsafeUnwrap()
+    const instance = daemon()
+    expect(instance.start('backup', ['photos'], stop.signal)._unsafeUnwrapErr().kind).to.equal('not-found')
+    expect(instance.start('nothing', [], stop.signal)._unsafeUnwrapErr().kind).to.equal('usage')
+    const run = instance.start('update', ['db'], stop.signal)._unsafeUnwrap()
     await clock.tickAsync(1)
     expect([runs(), state.steps(run).map(({service}) => service)]).to.deep.equal([['update 31T00:00'], ['db']])
   })
@@ -300,9 +300,9 @@ describe('the daemon', () => {
   it('the daemon starts only the jobs that a service is configured for', async () => {
     const photos: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [], exclude: []}
     const wiki = {...service('wiki'), backup: false}
-    const one = daemon({services: [photos, wiki]})
+    const instance = daemon({services: [photos, wiki]})
     const started = (kind: string, ...names: string[]) =>
-      one.start(kind, names, stop.signal).map((run) => state.steps(run).map((step) => step.service))
+      instance.start(kind, names, stop.signal).map((run) => state.steps(run).map((step) => step.service))
     expect(started('backup')._unsafeUnwrap()).to.deep.equal(['photos'])
     await clock.tickAsync(1)
     expect(started('update')._unsafeUnwrap()).to.deep.equal(['wiki'])
@@ -325,11 +325,11 @@ describe('the daemon', () => {
   })
 
   it('the daemon waits for its running jobs before it exits', async () => {
-    const one = daemon()
+    const instance = daemon()
     took = HOUR_MS
     let ended = false
-    void one.run(stop.signal).then(() => (ended = true))
-    one.start('backup', [], stop.signal)
+    void instance.run(stop.signal).then(() => (ended = true))
+    instance.start('backup', [], stop.signal)
     await clock.tickAsync(1000)
     stop.abort()
     await clock.tickAsync(HOUR_MS / 2)

@@ -164,9 +164,9 @@ describe('dashboard', () => {
   const bearer = {Authorization: `Bearer ${TOKEN}`}
   const read = async (path: string): Promise<string> => (await ask(path, bearer)).text()
 
-  function observe(one: Monitored, rest: Partial<Health> = {}): void {
+  function observe(subject: Monitored, rest: Partial<Health> = {}): void {
     const checked = {state: 'up', since: NOW - 60_000, checkedAt: NOW, count: 0, responseMs: 20} as const
-    database.transaction(() => health.add([{...one, ...checked, ...rest}], NOW))
+    database.transaction(() => health.add([{...subject, ...checked, ...rest}], NOW))
   }
 
   function backUp(service: string, run: string, result: object): void {
@@ -567,14 +567,14 @@ describe('dashboard', () => {
   })
 
   it('shows each of the last checks', async () => {
-    const one = {...monitored('service', 'db'), since: NOW, count: 0}
+    const subject = {...monitored('service', 'db'), since: NOW, count: 0}
     for (const [ago, result] of [
       {state: 'up', responseMs: 20},
       {state: 'down'},
       {state: 'up', responseMs: 30},
     ].entries())
       database.transaction(() =>
-        health.add([{...one, ...(result as {state: 'up'}), checkedAt: NOW}], NOW - ago * 60_000),
+        health.add([{...subject, ...(result as {state: 'up'}), checkedAt: NOW}], NOW - ago * 60_000),
       )
     const page = await read('/services/db')
     expect(page).to.contain('Health checks since 31 Jan 2026, 11:58: 1 failed')

@@ -67,7 +67,7 @@ describe('drills', () => {
   it('a drill fails if a manual step failed or a service is gone', async () => {
     const run = drills.planFor({name: 'fire', steps: ['Call Ann', {restore: ['wiki']}]})
     const {results} = (await drills.resume(run, options({done: false})))._unsafeUnwrap()
-    expect(results.map((one) => !one.ok && one.error.kind)).to.deep.equal(['check-failed', 'not-found'])
+    expect(results.map((result) => !result.ok && result.error.kind)).to.deep.equal(['check-failed', 'not-found'])
     expect(drills.report(run)).not.to.have.property('targetSeconds')
     expect(drills.report(drills.planFor({name: 'call', steps: ['Call Ann']}))).to.include({drill: 'call'})
   })

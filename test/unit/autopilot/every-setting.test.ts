@@ -51,7 +51,7 @@ const isRequiredSecret = (name: string): boolean => name.startsWith('.esxi_hosts
 /** Returns values of a schema, the simplest ones first. */
 function valuesOf(schema: Schema): unknown[] {
   const choices = schema.anyOf ?? schema.oneOf
-  if (choices !== undefined) return choices.flatMap((one) => valuesOf(one))
+  if (choices !== undefined) return choices.flatMap((choice) => valuesOf(choice))
   if (schema.const !== undefined) return [schema.const]
   if (schema.enum !== undefined) return [...schema.enum]
   switch (schema.type) {
@@ -96,7 +96,7 @@ type Place = (value: object) => unknown
 /** Returns the keys below an object of the file that neither change anything nor give a warning. */
 function inert(schema: Schema, path: string, place: Place): string[] {
   const choices = schema.anyOf ?? schema.oneOf
-  if (choices !== undefined) return choices.flatMap((one) => inert(one, path, place))
+  if (choices !== undefined) return choices.flatMap((choice) => inert(choice, path, place))
   // The order of nodes matters only if there are several.
   const others = path === '.hypervisor.cluster.nodes' ? [{host: 'pve2', priority: 3}] : []
   if (schema.type === 'array') return inert(schema.items ?? {}, path, (value) => place([value, ...others]))
@@ -110,7 +110,7 @@ function inert(schema: Schema, path: string, place: Place): string[] {
     if (JSON.stringify(inner).includes('"properties"'))
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
     return (CONTEXTS[at] ?? [{}]).flatMap((context) => {
-      const siblings = Object.fromEntries(Object.entries({...base, ...context}).filter(([one]) => one !== key))
+      const siblings = Object.fromEntries(Object.entries({...base, ...context}).filter(([otherKey]) => otherKey !== key))
       const without = effectOf(place(siblings))
       const effects = valuesOf(inner).map((value) => effectOf(place({...siblings, [key]: value})))
       const known = effects.filter((effect) => effect !== undefined)

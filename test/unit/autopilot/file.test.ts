@@ -39,7 +39,7 @@ describe('the autopilot config file', () => {
   const problems = async (text: string, services?: Readonly<Record<string, string>>): Promise<string[]> => {
     const failed = (await load(text, services))._unsafeUnwrapErr()
     return (failed.details!['problems'] as Problem[]).map(
-      (one) => `${one.line}:${one.column} ${one.path}: ${one.message} (${one.remedy})`,
+      (problem) => `${problem.line}:${problem.column} ${problem.path}: ${problem.message} (${problem.remedy})`,
     )
   }
 
@@ -276,7 +276,7 @@ services:
       ['systemd', ['/srv/caddy'], undefined],
     ])
     const checked = monitoring.services.map(({checks}) =>
-      checks.map((one) => ('command' in one ? (one as CommandCheck).command.at(-1) : one.type)),
+      checks.map((check) => ('command' in check ? (check as CommandCheck).command.at(-1) : check.type)),
     )
     expect(checked).to.deep.equal([['caddy'], [], ['compose'], ['web']])
     expect(await problems('services: [{name: a, type: caddy, vmid: 100}]')).to.deep.equal([
@@ -296,7 +296,7 @@ services:
     health_checks: [{type: plugin}, {type: plugin, plugin: zfs, timeout: 3s}]`
     const settings = (await load(text))._unsafeUnwrap()
     const options = {folder: '/srv/a'}
-    expect(pluginsOf(settings).map(({find: _, ...one}) => one)).to.deep.equal([
+    expect(pluginsOf(settings).map(({find: _, ...plugin}) => plugin)).to.deep.equal([
       {name: 'matrix', options: {url: 'a', url_file: 'b'}, timeoutMs: 60_000},
       {name: 'app', options, timeoutMs: 300_000},
       {name: 'app', options, timeoutMs: 7_200_000},
@@ -408,8 +408,8 @@ services:
   it('sends a channel one group of events, or a list of events', async () => {
     const channel = (on: string) => `{type: command, command: a, on: ${on}}`
     const loaded = await load(`{notifications: [${channel('success')}, ${channel('[success]')}], services: []}`)
-    const [one, list] = loaded._unsafeUnwrap().channels
-    expect(one!.on).to.deep.equal(list!.on).and.to.include('backup_success')
+    const [single, list] = loaded._unsafeUnwrap().channels
+    expect(single!.on).to.deep.equal(list!.on).and.to.include('backup_success')
   })
 
   it('existing event names stay valid', () => {

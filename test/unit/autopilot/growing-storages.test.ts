@@ -19,7 +19,7 @@ const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): N
   usedBytes: 50,
   ...more,
 })
-const names = (list: readonly NodeStorage[]): string[] => list.map((one) => `${one.storage} ${one.node}`)
+const names = (list: readonly NodeStorage[]): string[] => list.map((candidate) => `${candidate.storage} ${candidate.node}`)
 
 describe('growing storages', () => {
   let clock: FakeClock

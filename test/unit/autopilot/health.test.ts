@@ -34,7 +34,7 @@ class Checks {
         ...service(name),
         event: 'service_down',
         at: this.#now,
-        dependsOn: needed?.split(',').map((one) => service(one)) ?? [],
+        dependsOn: needed?.split(',').map((dependency) => service(dependency)) ?? [],
         ...(problem === '!' && {problem: 'broken'}),
         ...(problem === '?' && {problem: 'cannot check: ping is not permitted'}),
       }
@@ -45,7 +45,7 @@ class Checks {
       inMaintenance: ({name}: Monitored) => this.maintained.has(name),
     }
     const {changes, health} = evaluateHealth(observed, this.health, rules, this.#now)
-    for (const one of health) this.health.set(one.name, one)
+    for (const record of health) this.health.set(record.name, record)
     this.reported.push(...changes.map(({event, name, text}) => `${name} ${event}: ${text}`))
     return health.map(({cause, state}) => (cause === undefined ? state : `${state} (${cause.name})`)).join(', ')
   }
@@ -87,11 +87,11 @@ describe('health', () => {
       checkedAt: 0,
       ...(cause !== undefined && {cause: service(cause)}),
     })
-    const all = new Map([health('up', 'up'), health('down', 'down')].map((one) => [one.name, one]))
+    const all = new Map([health('up', 'up'), health('down', 'down')].map((record) => [record.name, record]))
     const undecided = [
       ...[health('a', 'failing', 1), health('b', 'down', 1), health('c', 'unreachable', 0, 'up')],
       ...[health('d', 'up'), health('e', 'down'), health('f', 'unreachable', 0, 'down'), health('g', 'maintenance')],
-    ].filter((one) => isUndecided(one, all))
+    ].filter((subject) => isUndecided(subject, all))
     expect(undecided.map(({name}) => name)).to.deep.equal(['a', 'b', 'c'])
   })
 

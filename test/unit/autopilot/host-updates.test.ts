@@ -44,7 +44,7 @@ describe('host updates', () => {
       const needs = {programs: new Programs({}), state: {stepsOf}, timing: systemClock}
       const updater = (update: ScriptUpdate) => hostUpdater({name: 'wiki'}, update, needs, undefined)
       const found = (await updater(UPDATE).rollbackPoints())._unsafeUnwrap()
-      expect(found.map((one) => one.run)).to.deep.equal(run === undefined ? [] : [run])
+      expect(found.map((update) => update.run)).to.deep.equal(run === undefined ? [] : [run])
       const {undo: _, ...forGood} = UPDATE
       expect((await updater(forGood).rollbackPoints())._unsafeUnwrap()).to.deep.equal([])
     })

@@ -141,12 +141,12 @@ describe('host updates', () => {
 
   it('host updates run on their host, and only scripts can roll them back', async () => {
     const undo = ['/opt/undo']
-    const one = updater({...script, host, undo, check: ['/opt/list']}, [ok(' a-1 \n\nb-2\n'), ok('')])
-    expect((await one.updater.available())._unsafeUnwrap()).to.deep.equal([{name: 'a-1'}, {name: 'b-2'}])
-    const kept = (await one.updater.createRollbackPoint('20260102-030405-abcd'))._unsafeUnwrap()!
+    const scriptUpdater = updater({...script, host, undo, check: ['/opt/list']}, [ok(' a-1 \n\nb-2\n'), ok('')])
+    expect((await scriptUpdater.updater.available())._unsafeUnwrap()).to.deep.equal([{name: 'a-1'}, {name: 'b-2'}])
+    const kept = (await scriptUpdater.updater.createRollbackPoint('20260102-030405-abcd'))._unsafeUnwrap()!
     expect(kept).to.deep.equal({id: 'undo', run: '20260102-030405-abcd', time: Date.UTC(2026, 0, 2, 3, 4, 5)})
-    expect((await one.updater.rollBack(kept)).isOk()).to.equal(true)
-    expect(one.ran).to.deep.equal([
+    expect((await scriptUpdater.updater.rollBack(kept)).isOk()).to.equal(true)
+    expect(scriptUpdater.ran).to.deep.equal([
       {command: 'sh', args: ['-c', '/opt/list'], host},
       {command: '/opt/undo', args: [], host},
     ])

@@ -124,7 +124,7 @@ describe('messages', () => {
     )
     expect(back).to.contain('Missed backups: db, web.').and.to.contain('From 21 Dec, 03:35 CET to 21 Dec, 03:55 CET.')
     expect(down).to.equal('db (VM 100) is stopped\nSince 21 Dec, 04:05 CET.\nTo see more: homelab autopilot check db')
-    for (const {problem, text, title} of home.messages.filter((one) => !one.title.endsWith('recovered'))) {
+    for (const {problem, text, title} of home.messages.filter((message) => !message.title.endsWith('recovered'))) {
       expect(problem, title).to.equal(true)
       const [, ...words] = /homelab ([a-z]+)(?: ([a-z]+))?/.exec(text) ?? []
       const path = `src/commands/${words.filter(Boolean).join('/')}`

@@ -340,7 +340,7 @@ describe('monitoring', () => {
     lab.settings = {...lab.settings, failureThreshold: 1, services: [db, shop]}
     const monitor = lab.monitor()
     const {signal} = new AbortController()
-    const check = (one: ServiceChecks) => monitor.check([one], signal, {repeat: false, maxAgeMs: 60_000})
+    const check = (checks: ServiceChecks) => monitor.check([checks], signal, {repeat: false, maxAgeMs: 60_000})
     await check(db)
     await check(db)
     expect(lab.asked).to.equal(1)
@@ -362,8 +362,8 @@ describe('monitoring', () => {
     const monitor = lab.monitor()
     const {signal} = new AbortController()
     const round = async () => {
-      for (const one of guests) {
-        await monitor.check([one], signal, {repeat: false, maxAgeMs: 54_000})
+      for (const guestChecks of guests) {
+        await monitor.check([guestChecks], signal, {repeat: false, maxAgeMs: 54_000})
         lab.timing.advance(15_000)
       }
     }

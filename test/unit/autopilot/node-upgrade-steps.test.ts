@@ -93,10 +93,10 @@ describe('node upgrade steps', () => {
 
   it('a node upgrade migrates the guests, installs, reboots and migrates them back', async () => {
     expect(await upgrade()).to.deep.include({node: 'pve1', updates: [libc], restarted: true})
-    expect(node.did.filter((one) => !one.startsWith('look'))).to.deep.equal([
+    expect(node.did.filter((action) => !action.startsWith('look'))).to.deep.equal([
       ...['available', 'drain', 'install', 'restart', 'return'],
     ])
-    expect(node.did.filter((one) => one.startsWith('look'))).to.deep.equal([
+    expect(node.did.filter((action) => action.startsWith('look'))).to.deep.equal([
       ...['look at backups', 'look', 'look', 'look'],
     ])
     expect(phases).to.deep.equal([
@@ -163,7 +163,7 @@ describe('node upgrade steps', () => {
       node.broken = {}
       node.did.length = 0
       expect(await resume(run), what).to.include({node: 'pve1'})
-      expect(node.did.find((one) => !one.startsWith('look'))).to.equal(what)
+      expect(node.did.find((action) => !action.startsWith('look'))).to.equal(what)
     }
   })
 

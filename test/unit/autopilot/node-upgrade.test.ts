@@ -40,7 +40,7 @@ describe('the next step of a node upgrade', () => {
   })
 
   it('the upgrade waits until the node has rejoined its cluster', () => {
-    const members = clusterOf(3).members.map((one) => ({...one, online: one.node !== 'pve1'}))
+    const members = clusterOf(3).members.map((member) => ({...member, online: member.node !== 'pve1'}))
     const wait = (view: Partial<NodeView>) => next('restart', {system: restarted, ...view})
     expect(wait({cluster: ok(clusterOf(3, {members}))})).to.equal('pve1 to join the cluster')
     expect(wait({cluster: ok(clusterOf(3, {quorate: false}))})).to.equal('the cluster to have quorum')

@@ -27,7 +27,7 @@ describe('upgrades of random clusters', () => {
     )
     const run = upgrades.planWith(['pve1'], RULES)
     const {results} = (await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))._unsafeUnwrap()
-    expect(results.map((one) => (one.ok ? 'ok' : one.error.kind))).to.deep.equal(['locked'])
+    expect(results.map((result) => (result.ok ? 'ok' : result.error.kind))).to.deep.equal(['locked'])
     expect(state.steps(run).map(({state: of}) => of)).to.deep.equal(['planned'])
   })
 })

@@ -62,7 +62,7 @@ E: Release file for http://c.example.org/dists/x/InRelease is not valid yet (inv
 W: http://d.example.org/dists/x/InRelease: Signature by key 0AB215679C571D1C8325275B9BDB3D89CE49EC21 uses weak algorithm (rsa1024)
 W: Target Packages (main/binary-amd64/Packages) is configured multiple times in /etc/apt/sources.list:1`
     expect(
-      read('apt', `== lists\n${lists}\n== end 100\n== updates\n== end 0`).map((one) => one.split(' out of')[0]),
+      read('apt', `== lists\n${lists}\n== end 100\n== updates\n== end 0`).map((line) => line.split(' out of')[0]),
     ).to.have.members(['http://a.example.org', 'http://b.example.org/debian', 'http://c.example.org'])
   })
 
@@ -85,7 +85,7 @@ W: Target Packages (main/binary-amd64/Packages) is configured multiple times in 
   })
 
   it('parses dnf 5 output', () => {
-    expect(read('dnf', recorded('dnf-5')).map((one) => one.split(' (')[0])).to.deep.equal([
+    expect(read('dnf', recorded('dnf-5')).map((line) => line.split(' (')[0])).to.deep.equal([
       ...['systemd-libs 259.5-1.fc44 > 259.6-1.fc44', 'which 2.23-4.fc44 > 2.25-1.fc44'],
       ...['restraint 0.4.4-1.fc39eng kept back', 'dead out of reach'],
     ])

@@ -51,7 +51,7 @@ describe('refreshing a config file', () => {
     const pve = new StubPve()
     const storages = [storage('nas', 'a'), storage('local', 'b', false)]
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [...guests], storages} as never))
-    pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!guests.some((one) => one.vmid === vmid)))
+    pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!guests.some((existing) => existing.vmid === vmid)))
     pve.stub(GuestRepository).config.callsFake(() => okAsync({rootfs: 'nas:1', scsi0: 'nas:1'} as never))
     return new AutopilotInventory(pve)
   }
@@ -70,7 +70,7 @@ describe('refreshing a config file', () => {
   const refresh = async (text: string, guests: readonly Guest[]) => {
     const settings = (await load(text))._unsafeUnwrap()
     const changes = (await inventory(guests).changes(settings))._unsafeUnwrap()
-    return refreshText(text, changes, [], async (one) => (await load(one)).isOk())
+    return refreshText(text, changes, [], async (draft) => (await load(draft)).isOk())
   }
 
   it('a refresh keeps all comments, and every setting that is not about a deleted guest', async () => {
@@ -121,9 +121,9 @@ describe('refreshing a config file', () => {
         for (const {dice, what} of steps) {
           const chosen = guests[dice % Math.max(1, guests.length)]
           if (what === 'create') guests = [...guests, guest(200 + (dice % 50))].filter(isFirst)
-          else if (what === 'delete') guests = guests.filter((one) => one !== chosen)
+          else if (what === 'delete') guests = guests.filter((existing) => existing !== chosen)
           else if (what === 'rename')
-            guests = guests.map((one) => (one === chosen ? guest(one.vmid, `other-${one.vmid}`) : one))
+            guests = guests.map((existing) => (existing === chosen ? guest(existing.vmid, `other-${existing.vmid}`) : existing))
           else {
             const edited = edits[what]!(text, dice)
             // Whoever edits the file by hand notices mistakes.
@@ -197,8 +197,8 @@ describe('refreshing a config file', () => {
   })
 })
 
-const isFirst = (one: Guest, at: number, all: readonly Guest[]): boolean =>
-  all.findIndex(({vmid}) => vmid === one.vmid) === at
+const isFirst = (candidate: Guest, at: number, all: readonly Guest[]): boolean =>
+  all.findIndex(({vmid}) => vmid === candidate.vmid) === at
 
 function insert(text: string, dice: number, line: string): string {
   const lines = text.split('\n')

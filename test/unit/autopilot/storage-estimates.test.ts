@@ -135,7 +135,7 @@ describe('the storage needed for backups', () => {
       onStart: (service) => started.push(service),
     })
     expect(started).to.deep.equal(['photos', 'music', 'db'])
-    expect(results.map((one) => one.ok && one.value.service)).to.deep.equal(started)
+    expect(results.map((result) => result.ok && result.value.service)).to.deep.equal(started)
     expect(total.files).to.deep.equal({nowBytes: 2 * 4 * MIB, fullBytes: 2 * 16 * MIB})
     expect(total.vzdump).to.deep.equal({nowBytes: 50 * MIB, fullBytes: 200 * MIB})
     expect(recommendation).to.include({files: 'restic', guests: 'pbs'})

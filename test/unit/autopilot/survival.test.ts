@@ -62,9 +62,9 @@ function arrange(
   const at = (names: readonly string[], isElsewhere = false): ReadonlySet<string> =>
     new Set([...names, ...(isElsewhere ? [] : [HOME])])
   const onStorage = (node: string): {readonly storage: string; readonly lost: ReadonlySet<string>} => {
-    const one = die.pick(STORAGES)
-    const own = one.shared ? [] : [node]
-    return {storage: one.storage, lost: at([one.storage, ...own, ...one.lost], one.storage === 'offsite')}
+    const storage = die.pick(STORAGES)
+    const own = storage.shared ? [] : [node]
+    return {storage: storage.storage, lost: at([storage.storage, ...own, ...storage.lost], storage.storage === 'offsite')}
   }
   const isGuest = die.chance(0.6)
   const host = isGuest || die.chance(0.5) ? undefined : die.pick(['attic', 'pve2'])
@@ -182,7 +182,7 @@ describe('surviving backups after a loss', () => {
       )
       const alone = all.filter(({itself, stored}) =>
         [...itself.lost].some(
-          (name) => name !== HOME && stored.length > 0 && stored.every((one) => one.lost.has(name)),
+          (name) => name !== HOME && stored.length > 0 && stored.every((replica) => replica.lost.has(name)),
         ),
       )
       const services = all.filter(({stored}) => stored.length > 0).map(({service}) => service)
@@ -193,7 +193,7 @@ describe('surviving backups after a loss', () => {
       for (const lost of names) {
         const found = (await new Survival(autopilot).after(settings.services, lost))._unsafeUnwrap()
         const expected = all.map(({itself, service, stored}) => {
-          const left = stored.filter((one) => !one.lost.has(lost)).sort((a, b) => (b.time ?? 0) - (a.time ?? 0))[0]
+          const left = stored.filter((replica) => !replica.lost.has(lost)).sort((a, b) => (b.time ?? 0) - (a.time ?? 0))[0]
           return {service: service.name, isThere: !itself.lost.has(lost), time: left?.time}
         })
         expect(
@@ -228,9 +228,9 @@ describe('surviving backups after a loss', () => {
           ),
       })
       .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
-    const services = ['photos', 'db'].map((one) => ({
-      name: one,
-      type: one === 'db' ? 'vm' : 'generic',
+    const services = ['photos', 'db'].map((serviceName) => ({
+      name: serviceName,
+      type: serviceName === 'db' ? 'vm' : 'generic',
       backup: true,
       paths: ['/srv'],
       exclude: [],

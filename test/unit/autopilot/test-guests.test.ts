@@ -201,7 +201,7 @@ describe('test guests', () => {
   it('deleting a test guest leaves nothing behind, and does not touch other guests', async () => {
     const {did, guests} = setUp()
     for (const vmid of [899, 900, 909, 910]) await guests.deleteRemains('qemu', vmid, 'a')
-    expect(did).to.deep.equal(['delete 900', 'delete 909'].map((one) => `${one} and all that belongs to it`))
+    expect(did).to.deep.equal(['delete 900', 'delete 909'].map((action) => `${action} and all that belongs to it`))
   })
 
   it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {

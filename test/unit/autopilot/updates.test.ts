@@ -56,13 +56,13 @@ class Shop implements Updater {
   probe = async (): Promise<Result<void, Failure>> =>
     this.bad.has(this.version) ? err(failure('check-failed', 'it does not start')) : ok(undefined)
   rollBack = async ({id}: RollbackPoint) => {
-    this.version = this.kept.find((one) => one.id === id)!.version
+    this.version = this.kept.find((point) => point.id === id)!.version
     this.done.push(`back to ${this.version}`)
     return ok(undefined)
   }
   rollbackPoints = async () => ok(this.kept)
   deleteRollbackPoint = async ({id}: RollbackPoint) => {
-    this.kept = this.kept.filter((one) => one.id !== id)
+    this.kept = this.kept.filter((point) => point.id !== id)
     return ok(undefined)
   }
 }

@@ -44,7 +44,7 @@ describe('container settings from flags and files', () => {
   it('distinguishes files, images and names', () => {
     const source = (ask: ContainerOptions) =>
       containerRequest({name: 'web', ...ask}, around)
-        .map((one) => one.source)
+        .map((candidate) => candidate.source)
         ._unsafeUnwrap()
     expect(source({template: 'debian-12'})).to.deep.equal({kind: 'appliance', name: 'debian-12', linked: false})
     expect(source({template: 'local:vztmpl/a.tar.zst'})).to.deep.equal({

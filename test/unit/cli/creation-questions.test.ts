@@ -71,7 +71,7 @@ const around = (more: Partial<WizardContext> = {}): WizardContext => ({
 /** What is asked with these answers, in order. */
 const keysFor = (questions: readonly Question[], answers: Answers) =>
   questions.filter(({follows, when}) => follows === undefined && when?.(answers) !== false).map(({key}) => key)
-const one = (questions: readonly Question[], key: string) =>
+const questionFor = (questions: readonly Question[], key: string) =>
   questions.find((question) => question.key === key) as Question
 const choicesOf = async (question: Question, answers: Answers = {}): Promise<readonly Choice[]> =>
   (await question.choices?.(answers)) ?? []
@@ -80,7 +80,7 @@ describe('the prompts for a new guest', () => {
   const all = creationQuestions(around(), false)
 
   it('the prompts start with the node, list the best one first, and explain unavailable ones', async () => {
-    const [best, ...nodes] = await choicesOf(one(all, '--node'))
+    const [best, ...nodes] = await choicesOf(questionFor(all, '--node'))
     expect(best).to.include({value: '', text: 'Best node: pve2', details: 'most free memory among 2 eligible nodes'})
     expect(nodes.map(({obstacle, value}) => [value, obstacle])).to.deep.equal([
       ['pve1', undefined],
@@ -115,8 +115,8 @@ describe('the prompts for a new guest', () => {
       '--start',
       '?end',
     ])
-    expect(one(all, '--empty').follows?.({'?source': ['empty']})).to.deep.equal(['yes'])
-    expect(one(all, '--empty').follows?.({'?source': ['iso']})).to.deep.equal([])
+    expect(questionFor(all, '--empty').follows?.({'?source': ['empty']})).to.deep.equal(['yes'])
+    expect(questionFor(all, '--empty').follows?.({'?source': ['iso']})).to.deep.equal([])
     const image = {'?source': ['image'], '?cloud-init': ['yes'], '--ip': ['192.0.2.7/24']}
     expect(keysFor(all, image)).to.deep.equal([
       ...start,
@@ -135,30 +135,30 @@ describe('the prompts for a new guest', () => {
   })
 
   it('the name prompt rejects taken and invalid names', () => {
-    const {check} = one(all, 'name')
+    const {check} = questionFor(all, 'name')
     expect(check?.('web', {})).to.match(/^web \(VM 100\) on pve1 already exists$/)
     expect(check?.('a b', {})).to.contain('not a valid guest name')
     expect(check?.('db', {})).to.equal(undefined)
   })
 
   it("the VMID prompt offers the next free VMID, from the node's range if it has one", () => {
-    const {check, usual} = one(all, '--vmid')
+    const {check, usual} = questionFor(all, '--vmid')
     expect(usual?.({})).to.equal('102')
     expect(check?.('100', {})).to.equal('web (VM 100) has this VMID')
     expect(check?.('7', {})).to.contain('not a valid VMID')
     expect(check?.('101', {})).to.equal(undefined)
     const {settings} = around()
     const nodes = {pve2: {vmids: {first: 100, last: 199}}}
-    expect(one(creationQuestions(around({settings: {...settings, nodes}}), true), '--vmid').usual?.({})).to.equal('101')
+    expect(questionFor(creationQuestions(around({settings: {...settings, nodes}}), true), '--vmid').usual?.({})).to.equal('101')
     expect(keysFor(creationQuestions(around({nextVmid: undefined}), true), {})).to.not.include('--vmid')
   })
 
   it('the ISO prompt lists each image of the chosen node once, and detects Windows by name', async () => {
-    const isos = async (answers: Answers) => (await choicesOf(one(all, '--iso'), answers)).map(({text}) => text)
+    const isos = async (answers: Answers) => (await choicesOf(questionFor(all, '--iso'), answers)).map(({text}) => text)
     expect(await isos({'--node': ['pve2']})).to.deep.equal(['debian.iso'])
     expect(await isos({})).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso'])
     const windows = {'?source': ['iso'], '--iso': ['fast:iso/Win11_24H2_English_x64.iso']}
-    const usual = (key: string, answers: Answers) => one(all, key).usual?.(answers)
+    const usual = (key: string, answers: Answers) => questionFor(all, key).usual?.(answers)
     expect(['--os-type', '--memory', '--disk-size'].map((key) => usual(key, windows))).to.deep.equal([
       'win11',
       '4GiB',
@@ -166,12 +166,12 @@ describe('the prompts for a new guest', () => {
     ])
     expect(usual('--memory', {...windows, '--os-type': ['l26']})).to.equal('2GiB')
     // The best node of those that have it.
-    expect(one(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) => ask(windows).endsWith('on pve1?'))
+    expect(questionFor(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) => ask(windows).endsWith('on pve1?'))
   })
 
   it('the prompts require a password if there is no SSH key', () => {
     const container = creationQuestions(around({type: 'lxc'}), true)
-    const asks = (answers: Answers, questions = container) => one(questions, '--password-stdin').follows?.(answers)
+    const asks = (answers: Answers, questions = container) => questionFor(questions, '--password-stdin').follows?.(answers)
     expect(asks({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
     expect(asks({'--ssh-key': ['id.pub']})).to.deep.equal([])
     expect(asks({'?cloud-init': ['yes']}, all)).to.deep.equal(['yes'])
@@ -193,13 +193,13 @@ describe('the prompts for a new guest', () => {
   ]
   for (const [key, good, bad, message] of checks)
     it(`take ${good.join(' or ')} as ${key}, but not ${bad.join(' or ')}`, () => {
-      const {check} = one(all, key)
+      const {check} = questionFor(all, key)
       expect(good.map((text) => check?.(text, {}))).to.deep.equal(good.map(() => undefined))
       expect(bad.map((text) => check?.(text, {}))).to.deep.equal(bad.map(() => message))
     })
 
   it('the prompts describe their choices', async () => {
-    const details = async (key: string) => (await choicesOf(one(all, key))).map(({details, text}) => [text, details])
+    const details = async (key: string) => (await choicesOf(questionFor(all, key))).map(({details, text}) => [text, details])
     expect((await details('--node')).slice(1)).to.deep.equal([
       ['pve1  12 GiB free, CPU 25%', 'online, memory 12 GiB of 32 GiB free, 4 CPUs, 2 guests'],
       ['pve2  28 GiB free, CPU 25%', 'online, memory 28 GiB of 32 GiB free, 4 CPUs, 0 guests'],
@@ -211,7 +211,7 @@ describe('the prompts for a new guest', () => {
       ['nas    100 GiB free, shared', 'dir on pve2'],
     ])
     expect(await details('template')).to.deep.equal([['debian', 'template on pve1']])
-    const sources = async (from: readonly Question[]) => (await choicesOf(one(from, '?source')))[0]
+    const sources = async (from: readonly Question[]) => (await choicesOf(questionFor(from, '?source')))[0]
     expect(await sources(all)).to.deep.equal({value: 'template', text: 'Template', details: 'ready in a minute'})
     const {resources} = around()
     const bare = creationQuestions(around({resources: {...resources, guests: []}}), false)
@@ -219,7 +219,7 @@ describe('the prompts for a new guest', () => {
   })
 
   it("the prompts suggest the template's values, or else the defaults of the node and the context", () => {
-    const usual = (key: string, answers: Answers) => one(all, key).usual?.(answers)
+    const usual = (key: string, answers: Answers) => questionFor(all, key).usual?.(answers)
     expect(['--cores', '--memory', '--disk-size'].map((key) => usual(key, {template: ['debian']}))).to.deep.equal([
       '3',
       '1GiB',
@@ -231,7 +231,7 @@ describe('the prompts for a new guest', () => {
 
   it("the storage prompt lists the node's storages, with unsuitable ones last and the reason", async () => {
     const storages = async (answers: Answers) =>
-      (await choicesOf(one(all, '--storage'), answers)).map(({obstacle, value}) => [value, obstacle])
+      (await choicesOf(questionFor(all, '--storage'), answers)).map(({obstacle, value}) => [value, obstacle])
     expect(await storages({})).to.deep.equal([
       ['fast', undefined],
       ['local', 'cannot hold VM disks'],
@@ -241,7 +241,7 @@ describe('the prompts for a new guest', () => {
       ['', undefined],
       ['fast', undefined],
     ])
-    expect((await choicesOf(one(all, '--bridge'), {'--node': ['pve1']})).map(({value}) => value)).to.deep.equal([
+    expect((await choicesOf(questionFor(all, '--bridge'), {'--node': ['pve1']})).map(({value}) => value)).to.deep.equal([
       'vmbr0',
       'of-pve1',
     ])
@@ -249,9 +249,9 @@ describe('the prompts for a new guest', () => {
 
   it('the prompts download a container template that is on no storage yet', async () => {
     const container = creationQuestions(around({type: 'lxc'}), true)
-    const values = (await choicesOf(one(container, 'template'))).map(({text}) => text)
+    const values = (await choicesOf(questionFor(container, 'template'))).map(({text}) => text)
     expect(values).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso', 'alpine.tar.xz (download)'])
-    const download = one(container, '--download')
+    const download = questionFor(container, '--download')
     expect(download.follows?.({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
     expect(download.follows?.({template: ['local:iso/debian.iso']})).to.deep.equal([])
   })
@@ -260,7 +260,7 @@ describe('the prompts for a new guest', () => {
     const answers = {'--node': ['pve1'], '--cores': ['8'], '--memory': ['4GiB'], '--storage': ['fast'], name: ['db']}
     expect(savedDefaults(answers)).to.deep.equal({cores: 8, memory: '4GiB', storage: 'fast'})
     const ends = async (questions: readonly Question[], given: Answers) =>
-      (await choicesOf(one(questions, '?end'), given)).map(({value}) => value)
+      (await choicesOf(questionFor(questions, '?end'), given)).map(({value}) => value)
     expect(await ends(all, answers)).to.deep.equal(['create', 'save:pve1', 'cancel'])
     expect(await ends(all, {})).to.deep.equal(['create', 'cancel'])
     const {file: _, ...settings} = around().settings

@@ -23,8 +23,8 @@ const BACKUPS = [
 
 describe('the restore prompts', () => {
   const questions = restoreQuestions(BACKUPS, undefined, false)
-  const one = (key: string) => questions.find((question) => question.key === key)
-  const choices = async (key: string, answers: Answers = {}) => (await one(key)?.choices?.(answers)) ?? []
+  const questionFor = (key: string) => questions.find((question) => question.key === key)
+  const choices = async (key: string, answers: Answers = {}) => (await questionFor(key)?.choices?.(answers)) ?? []
 
   it('the restore prompts offer the newest backup first', async () => {
     expect((await choices('backup')).map(({value}) => value)).to.deep.equal(['new', 'old', 'gone'])
@@ -36,13 +36,13 @@ describe('the restore prompts', () => {
     expect(await obstacles('new')).to.deep.equal([undefined, undefined])
     expect(await obstacles('gone')).to.deep.equal([undefined, 'the original no longer exists'])
     for (const flag of ['--in-place', '--stop']) {
-      expect(one(flag)?.follows?.({'?way': ['in-place']})).to.deep.equal(['yes'])
-      expect(one(flag)?.follows?.({'?way': ['copy']})).to.deep.equal([])
+      expect(questionFor(flag)?.follows?.({'?way': ['in-place']})).to.deep.equal(['yes'])
+      expect(questionFor(flag)?.follows?.({'?way': ['copy']})).to.deep.equal([])
     }
   })
 
   it('the prompts ask for a new name only for a clone, and skip given flags', () => {
-    expect([one('--as')?.when?.({'?way': ['copy']}), one('--as')?.when?.({'?way': ['in-place']})]).to.deep.equal([
+    expect([questionFor('--as')?.when?.({'?way': ['copy']}), questionFor('--as')?.when?.({'?way': ['in-place']})]).to.deep.equal([
       true,
       false,
     ])

@@ -29,8 +29,8 @@ describe('sparkline', () => {
       }
     }
 
-    const one = Array.from({length: 1440}, (_, index) => (index === 1000 ? 60 : 0))
-    expect(resample(one, 60).filter((value) => value !== 0)).to.have.length(1)
+    const singleSpike = Array.from({length: 1440}, (_, index) => (index === 1000 ? 60 : 0))
+    expect(resample(singleSpike, 60).filter((value) => value !== 0)).to.have.length(1)
     expect(resample([1, 2, 3], 60)).to.deep.equal([1, 2, 3])
     expect(resample([1, 2, 3], 0)).to.deep.equal([])
   })

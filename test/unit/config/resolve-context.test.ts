@@ -28,8 +28,8 @@ describe('which context is used', () => {
 
   it('a single context is used by default', () => {
     const {home} = settings.contexts
-    const one = {...empty, contexts: {home: home!}}
-    expect(resolveContext(one, {})._unsafeUnwrap().name).to.equal('home')
+    const singleContext = {...empty, contexts: {home: home!}}
+    expect(resolveContext(singleContext, {})._unsafeUnwrap().name).to.equal('home')
   })
 
   it('a missing or unselected context prints the next step', () => {

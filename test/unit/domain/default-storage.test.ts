@@ -47,7 +47,7 @@ describe('the default storage', () => {
   })
 
   it('a storage choice shows its free space and nodes', () => {
-    const describe = (one: NodeStorage, content = false) => describeStorage(one, all, {content})
+    const describe = (nodeStorage: NodeStorage, content = false) => describeStorage(nodeStorage, all, {content})
     expect(describe(storage('fast', 'a'), true)).to.equal('fast (9 GiB free, local to a, images)')
     expect(describe(storage('fast', 'a', {usedBytes: 11 * GIB, content: []}), true)).to.equal(
       'fast (0 B free, local to a)',

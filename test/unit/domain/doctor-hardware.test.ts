@@ -11,8 +11,8 @@ const brief = (found: readonly Diagnosis[]) =>
 
 describe('doctor: hardware', () => {
   const disk = (more: DiskCondition & Partial<PhysicalDisk>) =>
-    brief(physicalDiskFindings([{node: 'pve1', device: '/dev/sda', model: 'SSD_870', ...more}], NOW)).map((one) =>
-      one.slice(0, 3),
+    brief(physicalDiskFindings([{node: 'pve1', device: '/dev/sda', model: 'SSD_870', ...more}], NOW)).map((finding) =>
+      finding.slice(0, 3),
     )
 
   it('reports disks that fail', () => {

@@ -291,8 +291,8 @@ describe('doctor: storages', () => {
 
 describe('doctor: guests', () => {
   it('doctor reports stale locks', () => {
-    const lock = (one: Guest, code?: string): GuestLock => ({
-      guest: one,
+    const lock = (lockedGuest: Guest, code?: string): GuestLock => ({
+      guest: lockedGuest,
       lock: 'backup',
       ...(code !== undefined && {refused: {code}}),
     })

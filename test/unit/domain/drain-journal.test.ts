@@ -44,7 +44,7 @@ describe('the journal of a drain', () => {
     it(`takes a ${state} ${name} of a guest that is ${status} at ${node} for ${after ?? 'nothing to resume'}`, () => {
       const steps = [{...step, state}] as unknown as DrainStep[]
       const resumed = stepsToResume({node: 'home', steps} as never, [{vmid: 1, type: 'qemu', node, status}])
-      expect(resumed.map((one) => one.state)).to.deep.equal(after === undefined ? [] : [after])
+      expect(resumed.map((candidate) => candidate.state)).to.deep.equal(after === undefined ? [] : [after])
     })
   }
 

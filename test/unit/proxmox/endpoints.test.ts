@@ -31,7 +31,7 @@ class Memory implements EndpointCache {
 }
 
 describe('endpoints', () => {
-  let one: TestCertificate
+  let firstCertificate: TestCertificate
   let two: TestCertificate
   let stranger: TestCertificate
   let memory: Memory
@@ -71,7 +71,7 @@ describe('endpoints', () => {
     const connection = openConnection(
       {
         endpoints,
-        trust: {kind: 'pin', fingerprint: one.fingerprint},
+        trust: {kind: 'pin', fingerprint: firstCertificate.fingerprint},
         credentials: {kind: 'token', id: 'automation@pve!homelab', secret: new Secret(SECRET)},
         connectTimeoutMs: 150,
         ...settings,
@@ -86,7 +86,7 @@ describe('endpoints', () => {
     (await connection.request(method, '/version'))._unsafeUnwrap().data
 
   before(async () => {
-    one = await selfSigned('127.0.0.1')
+    firstCertificate = await selfSigned('127.0.0.1')
     two = await selfSigned('127.0.0.1')
     stranger = await selfSigned('127.0.0.1')
   })
@@ -100,25 +100,25 @@ describe('endpoints', () => {
   })
 
   it('uses the first endpoint that responds, and reports it', async () => {
-    const [first, second] = [await serve(one), await serve(one)]
+    const [first, second] = [await serve(firstCertificate), await serve(firstCertificate)]
     const connection = connect([first.url, second.url])
     expect(connection.endpoints.current).to.equal(undefined)
     expect(await ask(connection)).to.equal(first.url)
-    expect(connection.endpoints.current).to.deep.equal({url: first.url, learned: false, fingerprint: one.fingerprint})
+    expect(connection.endpoints.current).to.deep.equal({url: first.url, learned: false, fingerprint: firstCertificate.fingerprint})
     expect(second.sockets()).to.equal(0)
   })
 
   it('fails over to the next endpoint if nothing listens, also for a write', async () => {
-    const gone = await serve(one)
+    const gone = await serve(firstCertificate)
     await gone.close()
-    const second = await serve(one)
+    const second = await serve(firstCertificate)
     expect(await ask(connect([gone.url, second.url]), 'post')).to.equal(second.url)
     expect(second.received).to.have.length(1)
   })
 
   it('an unresponsive endpoint costs its timeout once, and is then tried last', async () => {
     const dead = await silent()
-    const second = await serve(one)
+    const second = await serve(firstCertificate)
     const connection = connect([dead.url, second.url])
     for (let i = 0; i < 3; i++) expect(await ask(connection)).to.equal(second.url)
     expect(dead.dialled()).to.equal(1)
@@ -130,23 +130,23 @@ describe('endpoints', () => {
   })
 
   it('goes back to an endpoint that answers again when the other is gone', async () => {
-    const first = await serve(one)
+    const first = await serve(firstCertificate)
     await first.close()
-    const second = await serve(one)
+    const second = await serve(firstCertificate)
     await ask(connect([first.url, second.url]))
     expect(Object.keys(memory.known?.failed ?? {})).to.deep.equal([first.url])
     await second.close()
-    const revived = await serve(one, undefined, {port: first.port})
+    const revived = await serve(firstCertificate, undefined, {port: first.port})
     const connection = connect([first.url, second.url])
     expect(await ask(connection)).to.equal(revived.url)
     expect(Object.keys(memory.known?.failed ?? {})).to.deep.equal([second.url])
   })
 
   it('tries the configured ones first again after some minutes, or when the clock was wrong', async () => {
-    const [first, second] = [await serve(one), await serve(one)]
+    const [first, second] = [await serve(firstCertificate), await serve(firstCertificate)]
     const now = new FakeClock().now()
     const order = (at: number): readonly string[] => {
-      memory.known = {anchor: one.fingerprint, nodes: {}, pins: {}, failed: {[first.url]: at}}
+      memory.known = {anchor: firstCertificate.fingerprint, nodes: {}, pins: {}, failed: {[first.url]: at}}
       return connect([first.url, second.url])
         .endpoints.list()
         .map(({url}) => url)
@@ -156,7 +156,7 @@ describe('endpoints', () => {
   })
 
   it('fails over in the middle of a run, and stays with the new endpoint', async () => {
-    const [first, second] = [await serve(one), await serve(one)]
+    const [first, second] = [await serve(firstCertificate), await serve(firstCertificate)]
     const connection = connect([first.url, second.url])
     expect(await ask(connection)).to.equal(first.url)
     await first.close()
@@ -165,15 +165,15 @@ describe('endpoints', () => {
   })
 
   it('does not repeat a write elsewhere when its answer was lost', async () => {
-    const first = await serve(one, (_request, _response, socket) => socket.destroy())
-    const second = await serve(one)
+    const first = await serve(firstCertificate, (_request, _response, socket) => socket.destroy())
+    const second = await serve(firstCertificate)
     const error = (await connect([first.url, second.url]).request('post', '/nodes/pve1/qemu'))._unsafeUnwrapErr()
     expect(error.problem.kind).to.equal('lost')
     expect(second.received).to.deep.equal([])
   })
 
   it('names every endpoint it tried when none answers, and remembers no order', async () => {
-    const [first, second] = [await serve(one), await serve(one)]
+    const [first, second] = [await serve(firstCertificate), await serve(firstCertificate)]
     await first.close()
     await second.close()
     const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
@@ -184,25 +184,25 @@ describe('endpoints', () => {
 
   describe('certificates', () => {
     it('gives every endpoint its own pin', async () => {
-      const [first, second] = [await serve(one), await serve(two)]
+      const [first, second] = [await serve(firstCertificate), await serve(two)]
       await first.close()
       expect(await ask(connect([first.url, {url: second.url, fingerprint: two.fingerprint}]))).to.equal(second.url)
       const error = (
-        await connect([first.url, {url: second.url, fingerprint: one.fingerprint}]).request('get', '/version')
+        await connect([first.url, {url: second.url, fingerprint: firstCertificate.fingerprint}]).request('get', '/version')
       )._unsafeUnwrapErr()
       expect(error.problem).to.include({
         kind: 'certificate-changed',
-        expected: one.fingerprint,
+        expected: firstCertificate.fingerprint,
         actual: two.fingerprint,
       })
     })
 
     it('does not fail over to an endpoint with an untrusted certificate', async () => {
-      const [first, second] = [await serve(stranger), await serve(one)]
+      const [first, second] = [await serve(stranger), await serve(firstCertificate)]
       const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
-        expected: one.fingerprint,
+        expected: firstCertificate.fingerprint,
         actual: stranger.fingerprint,
       })
       expect(error.endpoint).to.equal(first.url)
@@ -210,7 +210,7 @@ describe('endpoints', () => {
     })
 
     it('does not talk to another endpoint whose certificate nobody vouched for yet', async () => {
-      const [first, second] = [await serve(one), await serve(two)]
+      const [first, second] = [await serve(firstCertificate), await serve(two)]
       await first.close()
       const error = (await connect([first.url, second.url]).request('post', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
@@ -222,8 +222,8 @@ describe('endpoints', () => {
     })
 
     it('takes several fingerprints, in any order', async () => {
-      const [first, second, third] = [await serve(one), await serve(two), await serve(stranger)]
-      const trust = {kind: 'pin', fingerprint: two.fingerprint, others: [one.fingerprint]} as const
+      const [first, second, third] = [await serve(firstCertificate), await serve(two), await serve(stranger)]
+      const trust = {kind: 'pin', fingerprint: two.fingerprint, others: [firstCertificate.fingerprint]} as const
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(first.url)
       await first.close()
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(second.url)
@@ -234,7 +234,7 @@ describe('endpoints', () => {
 
     it('learns the pins of the other endpoints from the first, once', async () => {
       const nodes = [{node: 'pve2', ssl_fingerprint: two.fingerprint}]
-      const first = await serve(one, (_request, response) => answer(response, 200, {data: nodes}))
+      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: nodes}))
       const second = await serve(two)
       const connection = connect([first.url, second.url])
       for (let i = 0; i < 3; i++) await ask(connection)
@@ -249,10 +249,10 @@ describe('endpoints', () => {
 
     it("learns the others' pins from GET /nodes, and holds them to those from then on", async () => {
       const nodes = [
-        {node: 'pve1', ssl_fingerprint: one.fingerprint},
+        {node: 'pve1', ssl_fingerprint: firstCertificate.fingerprint},
         {node: 'pve2', ssl_fingerprint: two.fingerprint.toLowerCase()},
       ]
-      const first = await serve(one, (_request, response) => answer(response, 200, {data: nodes}))
+      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: nodes}))
       const second = await serve(two)
       await connect([first.url, second.url]).request('get', '/nodes')
       await first.close()
@@ -268,23 +268,23 @@ describe('endpoints', () => {
 
       // Its own pin now: another node's certificate of the same cluster is a change.
       await second.close()
-      await serve(one, undefined, {port: second.port})
+      await serve(firstCertificate, undefined, {port: second.port})
       const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
         expected: two.fingerprint,
-        actual: one.fingerprint,
+        actual: firstCertificate.fingerprint,
       })
     })
 
     it('accepts a renewed certificate that the cluster itself reports', async () => {
       let fingerprint = stranger.fingerprint
-      const first = await serve(one, (_request, response) =>
+      const first = await serve(firstCertificate, (_request, response) =>
         answer(response, 200, {data: [{node: 'pve2', ssl_fingerprint: fingerprint}]}),
       )
       const second = await serve(two)
       memory.known = {
-        anchor: one.fingerprint,
+        anchor: firstCertificate.fingerprint,
         nodes: {pve2: {fingerprint: stranger.fingerprint}},
         pins: {[second.url]: stranger.fingerprint},
         failed: {},
@@ -296,7 +296,7 @@ describe('endpoints', () => {
     })
 
     it('forgets what it learned under another pin', async () => {
-      const [first, second] = [await serve(one), await serve(stranger)]
+      const [first, second] = [await serve(firstCertificate), await serve(stranger)]
       memory.known = {
         anchor: two.fingerprint,
         nodes: {pve2: {endpoint: second.url, fingerprint: stranger.fingerprint}},
@@ -316,13 +316,13 @@ describe('endpoints', () => {
       ips.map((ip, index) => ({type: 'node', id: `node/pve${index + 1}`, name: `pve${index + 1}`, ip, online: 1}))
 
     it('finds the other nodes by /cluster/status and /nodes, and reaches them when the first is gone', async () => {
-      const first = await serve(one, (request, response) => {
+      const first = await serve(firstCertificate, (request, response) => {
         if (request.url === '/api2/json/cluster/status')
           answer(response, 200, {data: [{type: 'cluster', name: 'lab'}, ...status('127.0.0.1', '127.0.0.2')]})
         else
           answer(response, 200, {
             data: [
-              {node: 'pve1', ssl_fingerprint: one.fingerprint},
+              {node: 'pve1', ssl_fingerprint: firstCertificate.fingerprint},
               {node: 'pve2', ssl_fingerprint: two.fingerprint},
             ],
           })
@@ -332,7 +332,7 @@ describe('endpoints', () => {
       const learned = (await connection.learnEndpoints())._unsafeUnwrap()
       expect(first.received.map(({url}) => url)).to.deep.equal(['/api2/json/cluster/status', '/api2/json/nodes'])
       expect(learned).to.deep.equal([
-        {url: first.url, learned: false, node: 'pve1', fingerprint: one.fingerprint},
+        {url: first.url, learned: false, node: 'pve1', fingerprint: firstCertificate.fingerprint},
         {url: second.url, learned: true, node: 'pve2', fingerprint: two.fingerprint},
       ])
 
@@ -349,11 +349,11 @@ describe('endpoints', () => {
     })
 
     it('forgets a node that has left the cluster', async () => {
-      const first = await serve(one, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
+      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
       const left = await serve(two)
       memory.known = {
-        anchor: one.fingerprint,
-        nodes: {pve1: {fingerprint: one.fingerprint}, pve9: {endpoint: left.url, fingerprint: two.fingerprint}},
+        anchor: firstCertificate.fingerprint,
+        nodes: {pve1: {fingerprint: firstCertificate.fingerprint}, pve9: {endpoint: left.url, fingerprint: two.fingerprint}},
         pins: {},
         failed: {},
       }
@@ -364,10 +364,10 @@ describe('endpoints', () => {
     })
 
     it('a learned endpoint keeps the pin that it was learned with', async () => {
-      const first = await serve(one)
+      const first = await serve(firstCertificate)
       const second = await serve(stranger)
       memory.known = {
-        anchor: one.fingerprint,
+        anchor: firstCertificate.fingerprint,
         nodes: {pve2: {endpoint: second.url, fingerprint: two.fingerprint}},
         pins: {},
         failed: {},
@@ -392,14 +392,14 @@ describe('endpoints', () => {
     })
 
     it('sends no request of its own unless asked to learn, and writes only what changed', async () => {
-      const first = await serve(one, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
+      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
       for (let i = 0; i < 3; i++) await connect([first.url]).request('get', '/cluster/status')
       expect(first.received).to.have.length(3)
       expect(memory.saves).to.equal(1)
     })
 
     it('learns no endpoint through a tunnel, and none without a pin', async () => {
-      const first = await serve(one, (_request, response) =>
+      const first = await serve(firstCertificate, (_request, response) =>
         answer(response, 200, {data: status('192.0.2.1', '127.0.0.2', 'nonsense/../x')}),
       )
       const connection = connect([first.url])
@@ -409,7 +409,7 @@ describe('endpoints', () => {
 
     it('continues after a malformed reply', async () => {
       for (const data of [null, 'text', [null, 1, {type: 'node'}, {node: 'pve1', ssl_fingerprint: 'AA'}], {a: 1}]) {
-        const server = await serve(one, (_request, response) => answer(response, 200, {data}))
+        const server = await serve(firstCertificate, (_request, response) => answer(response, 200, {data}))
         const connection = connect([server.url])
         for (const path of ['/cluster/status', '/nodes'])
           expect((await connection.request('get', path)).isOk()).to.equal(true)

@@ -45,12 +45,12 @@ describe('cluster health notes', () => {
       quorumDevice: device,
     }
     expect(remarksOn(pair, undefined, undefined, {})).to.deep.equal([])
-    const one = {
+    const singleNode = {
       ...pair,
       nodes: [node('a', '8.4.1'), node('b', '8.4.1', 'offline')],
       votes: {...pair.votes, online: 2},
     }
-    expect(remarksOn(one, undefined, undefined, {})).to.deep.equal([
+    expect(remarksOn(singleNode, undefined, undefined, {})).to.deep.equal([
       'losing one more node or the quorum device would end the quorum',
     ])
     const cut = {

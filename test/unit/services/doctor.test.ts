@@ -20,7 +20,7 @@ describe("doctor's requests", () => {
     const answers = await facts.ofEach(['pve1', 'pve2'], (node) =>
       node === 'pve1' ? okAsync(node) : ResultAsync.fromSafePromise(new Promise<string>(() => {})),
     )
-    expect(answers._unsafeUnwrap().map((one) => (one.ok ? one.value : one.error.kind))).to.deep.equal([
+    expect(answers._unsafeUnwrap().map((answer) => (answer.ok ? answer.value : answer.error.kind))).to.deep.equal([
       'pve1',
       'timeout',
     ])

@@ -97,7 +97,7 @@ describe('a drain with concurrent changes', () => {
   it('a return does not start a guest that someone has stopped meanwhile', async () => {
     const world = lab(guest(100), guest(101, {type: 'lxc'}))
     await drain(world)
-    for (const one of world.guests.values()) one.status = 'stopped'
+    for (const stored of world.guests.values()) stored.status = 'stopped'
     expect(await home(world)).to.include({complete: true, moved: 2, started: 0})
     expect(world.state()).to.deep.equal({100: 'n1 stopped', 101: 'n1 stopped'})
   })

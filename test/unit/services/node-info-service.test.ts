@@ -38,7 +38,7 @@ describe('node information', () => {
           ...[service('pveproxy', 'running', 'enabled'), service('ksmtuned', 'dead', 'disabled')],
         ] as never),
       )
-      expect((await nodes.servicesDown('b2'))._unsafeUnwrap().map((one) => one.service)).to.deep.equal(down)
+      expect((await nodes.servicesDown('b2'))._unsafeUnwrap().map((unit) => unit.service)).to.deep.equal(down)
     }
   })
 
@@ -76,7 +76,7 @@ describe('node information', () => {
     info.refreshUpdates.returns(okAsync('UPID:b2:00000001:00000001:6B017633:aptupdate::root@pam:'))
     info.updates.returns(okAsync([{package: 'b10'}, {package: 'b2'}] as never))
     const names = async (refresh: boolean) =>
-      (await service.updates('b2', refresh, {deadline: 9}))._unsafeUnwrap().map((one) => one.package)
+      (await service.updates('b2', refresh, {deadline: 9}))._unsafeUnwrap().map((update) => update.package)
     expect(await names(false)).to.deep.equal(['b2', 'b10'])
     sinon.assert.notCalled(info.refreshUpdates)
     await names(true)

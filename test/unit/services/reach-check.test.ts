@@ -32,7 +32,7 @@ function setUp(bridges: Readonly<Record<string, readonly string[]>>, pci?: reado
   ) =>
     check.placeWith(
       (out) => {
-        const node = NODES.find((one) => !out.has(one))
+        const node = NODES.find((candidate) => !out.has(candidate))
         return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok(node)
       },
       (node) => node,
@@ -98,7 +98,7 @@ describe('node requirements of new guests', () => {
     const place = (bytes: number, overcommit = false) =>
       check.placeWith(
         (out) => {
-          const node = NODES.find((one) => !out.has(one))
+          const node = NODES.find((candidate) => !out.has(candidate))
           return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok(node)
         },
         (node) => node,

@@ -99,7 +99,7 @@ async function restore(
   const end = done.match(
     () => 'ok',
     ({details = {}, kind}) =>
-      [kind, details['leftBehind'], details['safetyCopy']].filter((one) => one !== undefined).join(' '),
+      [kind, details['leftBehind'], details['safetyCopy']].filter((detail) => detail !== undefined).join(' '),
   )
   return `${did.join(' ')}: ${end}`
 }

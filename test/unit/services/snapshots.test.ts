@@ -21,8 +21,8 @@ import {StubPve} from '../../helpers/stub-pve.js'
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmsnapshot:101:root@pam:'
 const IN_TIME = {deadline: Number.MAX_SAFE_INTEGER}
-const one: Snapshot = {name: 'one', ram: false, automatic: false}
-const half: Snapshot = {...one, snapState: 'prepare'}
+const firstSnapshot: Snapshot = {name: 'one', ram: false, automatic: false}
+const half: Snapshot = {...firstSnapshot, snapState: 'prepare'}
 const lost = failure('outcome-unknown', 'lost')
 
 interface Course {
@@ -76,7 +76,7 @@ describe('snapshots', () => {
   const now = clockOf('UTC')(0)
 
   for (const [title, course, end] of [
-    ['is taken when it is in the list', {lists: [[], [one]]}, 'ok'],
+    ['is taken when it is in the list', {lists: [[], [firstSnapshot]]}, 'ok'],
     ['is not taken when it is not', {lists: [[], []]}, 'task-failed'],
     ['is not taken when it is incomplete', {lists: [[], [half]]}, 'task-failed unlock --force'],
     ['leaves a part when its task fails', {lists: [[], [half]], exitStatus: 'no'}, 'task-failed unlock --force'],
@@ -89,15 +89,15 @@ describe('snapshots', () => {
   }
 
   for (const [title, course, end] of [
-    ['is deleted when it is not in the list any more', {lists: [[one], []]}, 'ok'],
-    ['is not deleted while it is', {lists: [[one], [one]]}, 'task-failed --force'],
+    ['is deleted when it is not in the list any more', {lists: [[firstSnapshot], []]}, 'ok'],
+    ['is not deleted while it is', {lists: [[firstSnapshot], [firstSnapshot]]}, 'task-failed --force'],
     [
       'is half deleted when its task fails',
-      {lists: [[one], [half]], exitStatus: 'no', lock: 'x'},
+      {lists: [[firstSnapshot], [half]], exitStatus: 'no', lock: 'x'},
       'task-failed unlock --force',
     ],
-    ['is deleted although the answer was lost', {lists: [[one], []], sent: lost}, 'ok'],
-    ['is perhaps deleted when the answer was lost', {lists: [[one], [one]], sent: lost}, 'outcome-unknown'],
+    ['is deleted although the answer was lost', {lists: [[firstSnapshot], []], sent: lost}, 'ok'],
+    ['is perhaps deleted when the answer was lost', {lists: [[firstSnapshot], [firstSnapshot]], sent: lost}, 'outcome-unknown'],
   ] as [string, Course, string][]) {
     it(`one ${title}`, async () => {
       const service = setUp(course).service(SnapshotDeleteService)
@@ -106,9 +106,9 @@ describe('snapshots', () => {
   }
 
   for (const [title, course, end] of [
-    ['is rolled back when it comes from the snapshot', {lists: [[one]], parents: [undefined, 'one']}, 'ok'],
-    ['is not rolled back when it does not', {lists: [[one]], parents: [undefined, 'two']}, 'task-failed'],
-    ['is locked when a rollback fails', {lists: [[one]], exitStatus: 'no', lock: 'rollback'}, 'task-failed unlock'],
+    ['is rolled back when it comes from the snapshot', {lists: [[firstSnapshot]], parents: [undefined, 'one']}, 'ok'],
+    ['is not rolled back when it does not', {lists: [[firstSnapshot]], parents: [undefined, 'two']}, 'task-failed'],
+    ['is locked when a rollback fails', {lists: [[firstSnapshot]], exitStatus: 'no', lock: 'rollback'}, 'task-failed unlock'],
   ] as [string, Course, string][]) {
     it(`a guest ${title}`, async () => {
       const service = setUp(course).service(SnapshotRollbackService)
@@ -119,7 +119,7 @@ describe('snapshots', () => {
   describe('after a rollback', () => {
     /** What the guest is at each look, and whether the server starts it meanwhile. */
     const settled = async (statuses: readonly string[], start: boolean, starting: readonly boolean[] = []) => {
-      const pve = setUp({lists: [[one]], parents: ['one']})
+      const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
       const clock = pve.clock as FakeClock
       let looks = 0
       const look = () => okAsync(statuses[Math.min(looks++, statuses.length - 1)] as never)
@@ -149,7 +149,7 @@ describe('snapshots', () => {
 
     /** How it ends when the guest's state cannot be read. */
     const unread = async (times: number) => {
-      const pve = setUp({lists: [[one]], parents: ['one']})
+      const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
       const {status} = pve.stub(GuestRepository)
       status.returns(okAsync('running'))
       for (let call = 1; call <= times; call++)

@@ -119,7 +119,7 @@ describe('creating VMs', () => {
     const requested = {...fromUrl, node: 'a'}
     const plans = (await service.plan([{request: requested, count: 3}]))._unsafeUnwrap()
     const done = await Promise.all(plans.map((plan) => plan.apply({deadline: 1_000_000})))
-    expect(done.every((one) => one.isOk())).to.equal(true)
+    expect(done.every((result) => result.isOk())).to.equal(true)
     expect(downloads.start.callCount).to.equal(1)
     expect(creations.create.callCount).to.equal(3)
   })

@@ -12,26 +12,26 @@ const noDefault = {
   selector: 'ExportDefaultDeclaration',
 }
 const noBarrel = [
-  {message: 'No barrels: import a thing from the file that holds it.', selector: 'ExportAllDeclaration'},
-  {message: 'No barrels: import a thing from the file that holds it.', selector: 'ExportNamedDeclaration[source]'},
+  {message: 'No barrels: import from the file that declares the name.', selector: 'ExportAllDeclaration'},
+  {message: 'No barrels: import from the file that declares the name.', selector: 'ExportNamedDeclaration[source]'},
 ]
 const noModuleState = [
   {
-    message: 'No module state: hand it in.',
+    message: 'No module-level state: pass it as a parameter.',
     selector: ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration[kind="let"]',
   },
   {
-    message: 'No module state: hand it in.',
+    message: 'No module-level state: pass it as a parameter.',
     selector:
       ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration > VariableDeclarator:matches(:not([id.typeAnnotation]), [id.typeAnnotation.typeAnnotation.typeName.name=/^(Weak)?(Map|Set)$/]) > NewExpression[callee.name=/^(Map|Set|WeakMap|WeakSet)$/][arguments.length=0]',
   },
 ]
 const noTimeout = {
-  message: 'Use withTimeLimit(): Node 20 may forget this one.',
+  message: 'Use withTimeLimit(): Node 20 may garbage-collect this signal before it fires.',
   selector: 'MemberExpression[object.name="AbortSignal"][property.name="timeout"]',
 }
 const noPlainTable = {
-  message: 'Use dictionary(): a plain object has the key "constructor".',
+  message: 'Use dictionary(): a plain object inherits keys such as "constructor".',
   selector:
     ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration > VariableDeclarator[init.type="ObjectExpression"] > Identifier > TSTypeAnnotation > TSTypeReference[typeName.name="Readonly"] > TSTypeParameterInstantiation > TSTypeReference[typeName.name="Record"][typeArguments.params.0.type="TSStringKeyword"]',
 }
@@ -44,14 +44,18 @@ const house = [noEnum, ...noModuleState, noTimeout, noPlainTable, noLiteralSprea
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])
 const slow = {
   names: ['http', 'node:http', 'process', 'node:process', 'undici'],
-  why: 'Slow to load at every start, and not needed.',
+  why: 'It slows down startup and is not needed.',
 }
-const screen = {names: ['chalk', 'ora', '@inquirer/prompts'], types: true, why: 'Only src/cli knows a screen.'}
-const oclif = {names: ['@oclif/core'], types: true, why: 'Only commands and src/cli know oclif.'}
-const client = {names: ['proxmox-api'], types: true, why: 'Only src/proxmox and src/repositories speak to Proxmox.'}
+const screen = {names: ['chalk', 'ora', '@inquirer/prompts'], types: true, why: 'Only src/cli may use the terminal.'}
+const oclif = {names: ['@oclif/core'], types: true, why: 'Only commands and src/cli may use oclif.'}
+const client = {
+  names: ['proxmox-api'],
+  types: true,
+  why: 'Only src/proxmox and src/repositories may call the Proxmox API.',
+}
 const io = (why) => ({names: [...files, 'node:readline'], why})
 
-/** The layers, what each may import besides itself (arrows run downward only), and the packages it does without. */
+/** For each layer: the lower layers that it may import, and the packages that it must not import. */
 const LAYERS = {
   autopilot: {imports: ['services', 'repositories', 'domain'], not: [slow, screen, oclif, client]},
   cli: {imports: ['services', 'repositories', 'proxmox', 'config', 'schema', 'domain'], not: [slow]},
@@ -64,17 +68,17 @@ const LAYERS = {
   proxmox: {imports: ['domain'], not: [slow, screen, oclif]},
   repositories: {
     imports: ['proxmox', 'schema', 'domain'],
-    not: [slow, screen, oclif, io('A repository uses the connection.')],
+    not: [slow, screen, oclif, io('Repositories do I/O only through the connection.')],
   },
   schema: {imports: ['domain'], not: [slow, screen, oclif]},
   services: {
     imports: ['repositories', 'domain'],
-    not: [slow, screen, oclif, client, io('A service decides; what reaches outside is passed in.')],
+    not: [slow, screen, oclif, client, io('Services do no I/O themselves: inject it as a dependency.')],
   },
   simulator: {imports: ['schema', 'domain'], not: [screen, oclif, client]},
 }
 
-/** The topics that cli, services, repositories and domain have as folders. A file imports its own topic and those before it. */
+/** The topic folders of cli, services, repositories and domain. A file may import its own topic and earlier ones. */
 const TOPICS = [
   ...['text', 'time', 'process', 'output', 'terminal', 'operation'],
   ...['access', 'lookup', 'task', 'shell', 'guest', 'node', 'storage', 'cluster', 'entry'],
@@ -94,7 +98,7 @@ const TOPICS = [
   ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]
 
-/** The folders of the autopilot. A file imports its own room and those before it. */
+/** The folders of the autopilot. A file may import its own folder and earlier ones. */
 const AUTOPILOT_FOLDERS = (
   'programs settings state channels catalog checks updates databases sources hypervisors services monitoring runs jobs update-runs browse destinations ' +
   'recovery restore-tests drills recover nodes estimate hosts file daemon dashboard cli'
@@ -106,7 +110,7 @@ const DRIVERS = ['sources', 'hypervisors', 'services', 'destinations']
 
 const inside = (folders) => ({file: {path: folders.map((folder) => `src/${folder}/**`)}})
 
-/** What the files of a folder may import. */
+/** Returns the import rules for the files of a folder. */
 function importsOf(folder, {imports, not}, later = []) {
   return {
     files: [`src/${folder}/**/*.{ts,tsx}`],
@@ -125,7 +129,7 @@ function importsOf(folder, {imports, not}, later = []) {
               disallow: {
                 dependency: {source: names.flatMap((name) => [name, `${name}/**`]), ...(!types && {kind: 'value'})},
               },
-              message: `{{dependency.source}} does not belong here. ${why}`,
+              message: `{{dependency.source}} must not be imported here. ${why}`,
             })),
           ],
         },
@@ -134,7 +138,7 @@ function importsOf(folder, {imports, not}, later = []) {
   }
 }
 
-/** The folders of each layer that has topics. `hooks` are oclif's. */
+/** The folders of each layer that has topics. `hooks` contains the oclif hooks. */
 const FOLDERS = {
   autopilot: AUTOPILOT_FOLDERS,
   cli: [...TOPICS, 'hooks'],
@@ -143,13 +147,13 @@ const FOLDERS = {
   services: TOPICS,
 }
 
-/** Rooms of the autopilot that import more, or less, of the client than the others. */
+/** Autopilot folders whose allowed imports differ from the rest of the layer. */
 const AUTOPILOT_RULES = {
   catalog: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The catalog uses only the state database.')]},
   cli: {imports: ['cli', 'config', ...LAYERS.autopilot.imports], not: [slow, client]},
   dashboard: {imports: ['domain'], not: LAYERS.autopilot.not},
   file: {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not},
-  settings: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('Settings are values.')]},
+  settings: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('Settings are plain values and do no I/O.')]},
   state: {imports: ['domain'], not: LAYERS.autopilot.not},
 }
 
@@ -171,7 +175,7 @@ const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) =>
   ]
 })
 
-/** What concerns this project alone; everything else is in .oxlintrc.json. */
+/** Project-specific rules. General rules are in .oxlintrc.json. */
 export default defineConfig(
   {ignores: ['src/schema/data/']},
   {linterOptions: {reportUnusedDisableDirectives: 'error'}},
@@ -197,7 +201,7 @@ export default defineConfig(
       'no-console': 'error',
       'no-restricted-globals': [
         'error',
-        {message: 'The runtime is handed in; only src/cli reads the process.', name: 'process'},
+        {message: 'Use the injected runtime; only src/cli may read `process`.', name: 'process'},
       ],
       'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault],
     },
@@ -218,7 +222,10 @@ export default defineConfig(
         'error',
         ...house,
         ...noBarrel,
-        {message: 'Failures are values here; unwrap them.', selector: 'TryStatement'},
+        {
+          message: 'Commands get failures as Result values: unwrap them instead of using try.',
+          selector: 'TryStatement',
+        },
       ],
     },
   },

@@ -1,4 +1,7 @@
-/** `vm list` of this build and of an older commit, in turns: what else the machine does falls on both, so that their ratio means something on a busy one too. */
+/**
+ * Runs `vm list` alternately with this build and an older commit. Background load affects both equally, so the ratio is
+ * meaningful on a busy machine too.
+ */
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -12,7 +15,7 @@ function run(program, args, cwd) {
   if (status !== 0) throw new Error(`${program} ${args.join(' ')} failed`)
 }
 
-/** Processor time of all processes that this one has waited for, in milliseconds; Linux counts it in hundredths of a second. */
+/** Returns the CPU time of all finished child processes in milliseconds. Linux counts it in hundredths of a second. */
 function childrenTime() {
   if (!fs.existsSync('/proc/self/stat')) return Number.NaN
   const fields = fs

@@ -18,7 +18,7 @@ const GUESTS = 300
 /** Seconds of processor time for one plan. */
 const TARGET = 2
 
-/** @param full share of each node's ceiling that is taken once the guests are elsewhere */
+/** @param full the share of each node's memory ceiling that is used after the guests have moved */
 function cluster(full) {
   const names = Array.from({length: NODES}, (_, index) => `n${index + 1}`)
   const guests = Array.from({length: GUESTS}, (_, index) => ({
@@ -64,7 +64,7 @@ export async function benchPlacement() {
   const bare = Number(process.hrtime.bigint() - start) / 1e9
   let missed = 0
   console.log(`\nPlans: one of ${NODES} nodes emptied, ${GUESTS} guests; target ${TARGET} s\n`)
-  // More than everything: no plan exists, and the search goes to the end of its budget.
+  // Above 100% no plan exists, so the search uses up its budget.
   for (const full of [0.7, 0.95, 0.995, 1.01]) {
     const facts = cluster(full)
     const policy = {memoryCeiling: 0.9, localDisks: false}

@@ -23,7 +23,7 @@ const NODES = 50
 /** Seconds; requests per second of one processor; bytes. */
 export const SIMULATOR_TARGETS = {start: 1.5, requests: 1500, memory: 300e6}
 
-/** Asks one path over and over on keep-alive connections; what came back. */
+/** Requests one path repeatedly over keep-alive connections, and returns the results. */
 async function load({authorization, fingerprint, path: asked, seconds, url}) {
   const agent = new https.Agent({
     checkServerIdentity: () => {},
@@ -129,7 +129,7 @@ function run(environment, ...args) {
   return JSON.parse(stdout)
 }
 
-/** Starts a simulator, measures, and stops it; the table's rows, each with what was missed. */
+/** Starts a simulator, measures it and stops it. Returns the table rows with their missed targets. */
 async function measure(environment, seconds, name, fixture, paths) {
   const before = performance.now()
   const started = run(environment, 'simulator', 'start', '--name', name, '--no-context', '--fixture', fixture)

@@ -75,7 +75,7 @@ export async function benchUpload(rounds = 3) {
   }
 }
 
-/** One process from start to exit: its time in seconds and its largest resident set in megabytes, where the system tells. */
+/** Runs a process, and returns its duration in seconds and, if the system reports it, its peak RSS in megabytes. */
 function measured({argv: [program, ...args], stdin}, env) {
   return new Promise((resolve, reject) => {
     const begun = process.hrtime.bigint()

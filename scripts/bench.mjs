@@ -48,7 +48,7 @@ const GUESTS = 10_000
 const NODES = 50
 const TARGETS = {'10,000 guests': 2.5, 'as one file': 0.6, '--version': 3.2, 'vm list --json': 4.5}
 
-/** A client with nothing around it: what the list costs at least. */
+/** A minimal client, which gives the lower bound for the cost of listing guests. */
 const BARE = `
 import https from 'node:https'
 const {BENCH_AUTHORIZATION: Authorization, BENCH_FINGERPRINT: fingerprint, BENCH_URL: url} = process.env
@@ -104,7 +104,7 @@ function timed([program, ...args], extra = {}) {
   })
 }
 
-/** Runs every case once per round, so that what else the machine does falls on all of them alike; medians in milliseconds. */
+/** Runs every case once per round, so that background load affects all equally. Returns medians in milliseconds. */
 async function interleaved(cases, rounds) {
   const times = cases.map(() => [])
   for (const {argv, env} of cases) await timed(argv, env)
@@ -127,7 +127,7 @@ function json(args) {
   return JSON.parse(stdout)
 }
 
-/** The same without blocking, for commands that talk to a server in this process. */
+/** Runs a command without blocking, so that it can talk to a server in this process. */
 const finished = (args) => timed([process.execPath, homelab, ...args])
 
 /** /cluster/resources of a large cluster, as Proxmox VE writes it. */
@@ -160,7 +160,7 @@ function largeCluster() {
   return Buffer.from(JSON.stringify({data: guests}))
 }
 
-/** A Python that has proxmoxer: the system's before any shim of the user's. */
+/** Finds a Python that has proxmoxer. Prefers the system's Python to a user's shim. */
 function findProxmoxer() {
   for (const program of ['/usr/bin/python3', 'python3']) {
     const args = [
@@ -262,7 +262,7 @@ async function requests(asked) {
     ['proxmox', 'vm', 'stop', 'bench', '--yes'],
     ['proxmox', 'vm', 'delete', 'bench', '--yes'],
   ]
-  // Whatever a first contact asks once and remembers is not counted.
+  // Fill the caches first, so that one-time requests are not counted.
   await finished([...commands[0], '--json', '--context', 'counted'])
   const rows = []
   for (const args of commands) {
@@ -313,7 +313,7 @@ async function benchClient() {
     const file = path.join(environment.HOMELAB_CONFIG_DIR, 'config.yaml')
     const config = parse(fs.readFileSync(file, 'utf8'))
     const {token} = config.contexts.bench
-    // In a file of its own, as a login keeps it: configuration that holds a secret is read anew each time.
+    // Store the secret in a separate file, as a login does. A config file that contains a secret is never cached.
     const secretFile = path.join(scratch, 'secret')
     fs.writeFileSync(secretFile, 'none', {mode: 0o600})
     const secret =

@@ -18,7 +18,7 @@ import {bundledPackages, sbomOf} from './sbom.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
-/** Licences of everything that was bundled: their terms ask for the notice to travel along. */
+/** Collects the licenses of all bundled packages, whose terms require distributing the notice. */
 function notices(metafile) {
   const blocks = bundledPackages(metafile, root).map(({folder: absolute, license, name, version}) => {
     const file = fs.readdirSync(absolute).find((entry) => /^(licen[cs]e|copying)/i.test(entry))
@@ -36,8 +36,8 @@ function copySchema(outdir) {
 }
 
 /**
- * oclif's own description of the commands, so that a start loads one command instead of all of them: in its manifest what every start needs, apart from it what
- * only help does (`src/cli/help.ts`).
+ * Writes oclif's command metadata, so that startup loads only one command. The manifest has the fields that every run
+ * needs. Fields that only help needs are stored separately (`src/cli/help.ts`).
  */
 async function describeCommands(stage) {
   process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
@@ -58,7 +58,7 @@ async function describeCommands(stage) {
   const described = Object.values(plugin.manifest.commands).sort((a, b) => (a.id < b.id ? -1 : 1))
   for (const command of described) {
     const {aliases, hidden, hiddenAliases, id, isESM, relativePath, strict, summary, ...rest} = command
-    // Where a command has arguments, oclif takes the words after it for them, whatever they are called.
+    // If a command has arguments, oclif treats the following words as arguments, regardless of their names.
     const args = Object.fromEntries(Object.keys(command.args).map((name) => [name, {}]))
     commands[id] = {aliases, args, hidden, hiddenAliases, id, isESM, relativePath, strict, summary}
     details[relativePath.join('/')] = rest
@@ -97,7 +97,7 @@ function vocabulary(described) {
   return {commands, flags: [...flags.values()].map(({entry}) => entry)}
 }
 
-/** The declarations of homelab/simulator: what its entry needs, and none of what the compiler had to look at besides. */
+/** Emits the type declarations of homelab/simulator, limited to the files that its entry point needs. */
 function declarations(stage, outdir) {
   const entry = 'simulator/index.d.ts'
   const all = path.join(stage, 'types')
@@ -115,13 +115,13 @@ function declarations(stage, outdir) {
   }
 }
 
-/** One rename in, one rename out. */
+/** Swaps in the new folder with two renames. */
 function replace(target, fresh, trash) {
   if (fs.existsSync(target)) fs.renameSync(target, trash)
   fs.renameSync(fresh, target)
 }
 
-// Commands are imported for the manifest, and an import looks for node_modules upward: the stage lies inside the package.
+// The staging folder is inside the package, because importing the commands for the manifest needs node_modules.
 const stage = fs.mkdtempSync(path.join(root, '.build-'))
 try {
   const outdir = path.join(stage, 'dist')

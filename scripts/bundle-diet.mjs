@@ -1,6 +1,6 @@
 /**
- * What the bundle leaves out or puts off, so that a start does not pay for what it does not use. Every rule names the package whose import it changes, and the
- * build fails when a rule no longer matches anything.
+ * Removes or defers unused parts of dependencies to speed up startup. Every rule names the package whose import it
+ * changes, and the build fails if a rule no longer matches.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -8,7 +8,7 @@ import {fileURLToPath} from 'node:url'
 
 const file = (name) => path.join(path.dirname(fileURLToPath(import.meta.url)), name)
 
-/** importer: the package that asks; instead: a file that stands in, or 'lazy' for the same module, loaded at its first use. */
+/** `importer` is the importing package. `instead` is a stub file, or 'lazy' to load the module on first use. */
 const rules = [
   {importer: 'proxmox-api', instead: file('left-out.mjs'), module: 'undici'},
   {importer: '@oclif/core', instead: file('left-out.mjs'), module: 'tinyglobby'},
@@ -28,10 +28,11 @@ const rules = [
   {importer: '@oclif/core', instead: 'lazy', module: 'node:readline'},
 ]
 
-/** Text of a package that is replaced, in the program and in its tests. */
+/** Source patches for packages, applied in both the program and its tests. */
 export const patches = [
   {
-    // The first localeCompare of a process loads the collation tables, longer than all else a start does with the manifest. Ids are ASCII.
+    // The first localeCompare loads the collation tables, which takes longer than processing the manifest. IDs are
+    // ASCII.
     file: /@oclif[\\/]core[\\/]lib[\\/]config[\\/]plugin\.js$/,
     importer: '@oclif/core',
     module: 'config/plugin.js',
@@ -50,14 +51,15 @@ export const patches = [
     ],
   },
   {
-    // Promises of small files take several turns of the event loop and a module of Node that a start does without.
+    // Async reads of small files cost several event loop turns, and load a Node module that startup does not otherwise
+    // need.
     file: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]fs\.js$/,
     importer: '@oclif/core',
     module: 'util/fs.js',
     texts: [["await (0, promises_1.readFile)(path, 'utf8')", "(0, node_fs_1.readFileSync)(path, 'utf8')"]],
   },
   {
-    // Two lines do not deserve a file of their own.
+    // Inlined to avoid a separate file for two lines.
     file: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]os\.js$/,
     importer: '@oclif/core',
     module: 'util/os.js',
@@ -71,7 +73,8 @@ export const patches = [
     texts: [['require("./defaults")', '{}']],
   },
   {
-    // It copies the rest of its input for every byte it reads, and its output for every byte it writes: minutes for some thousand guests.
+    // jq-wasm copies its remaining input for every byte read, and its output for every byte written. That takes minutes
+    // for a few thousand guests.
     file: /jq-wasm[\\/]dist[\\/]build[\\/]jq\.js$/,
     importer: 'jq-wasm',
     module: 'build/jq.js',
@@ -87,7 +90,7 @@ export const patches = [
 
 const within = (name, importer) => importer.split(path.sep).join('/').includes(`/node_modules/${name}/`)
 
-/** An esbuild plugin, and `unmatched()`: what to complain about after the build. */
+/** Returns an esbuild plugin, and `unmatched()`, which lists the rules that did not match. */
 export function bundleDiet() {
   const matched = new Set()
   const importers = new Set()

@@ -1,4 +1,4 @@
-/** The one call of esbuild: what goes into dist, and what must not. */
+/** The esbuild configuration, and checks of the contents of dist. */
 import * as esbuild from 'esbuild'
 import fs from 'node:fs'
 import {builtinModules} from 'node:module'
@@ -12,13 +12,16 @@ import {sharedChunks} from './shared-chunks.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
-/** Asked for inside try/catch by oclif, and as well missing. */
+/** Optional modules that oclif imports inside try/catch. */
 const optional = ['source-map-support', 'typescript']
 
-/** With binaries for each system, so they cannot be bundled. */
+/** These packages have native binaries, so they cannot be bundled. */
 const native = Object.keys(pjson.optionalDependencies ?? {})
 
-/** Every entry, as paths from the root; dist mirrors src. The program and the simulator are bundled apart: what they shared would become more files to load. */
+/**
+ * The entry points, relative to the root; dist mirrors src. The program and the simulator are bundled separately,
+ * because shared chunks would add files to load.
+ */
 const programEntries = () => [
   'src/cli/main.ts',
   'src/cli/help.ts',
@@ -28,7 +31,7 @@ const programEntries = () => [
   ...sourcesUnder('src/commands'),
   ...sourcesUnder('src/cli/hooks'),
 ]
-/** Runs in a thread of its own, which shares nothing. */
+/** Worker threads, which share no chunks with the program. */
 const workerEntries = ['src/cli/output/jq-worker.ts']
 /** For the browser. */
 const dashboardEntries = ['script.ts', 'style.css'].map((file) => `src/autopilot/dashboard/client/${file}`)
@@ -47,7 +50,7 @@ function sourcesUnder(folder) {
  * Bundles every command, checks what came out, and returns esbuild's metafile, whose paths are relative to the root.
  *
  * @param {string} outdir where the files go
- * @param {{write?: boolean}} [options] `write: false` only looks what would come out
+ * @param {{write?: boolean}} [options] `write: false` is a dry run
  */
 export async function bundle(outdir, {write = true} = {}) {
   const diet = bundleDiet()
@@ -55,7 +58,7 @@ export async function bundle(outdir, {write = true} = {}) {
   const defineAlways = {'process.env.WS_NO_BUFFER_UTIL': '"1"', 'process.env.WS_NO_UTF_8_VALIDATE': '"1"'}
   const options = {
     absWorkingDir: root,
-    // What is CommonJS inside keeps its require(); it is also the cheap way to node:http and node:process.
+    // Bundled CommonJS code needs require(), which is also the fastest way to load node:http and node:process.
     banner: {
       js: "import {createRequire as __createRequire} from 'node:module';const require=__createRequire(import.meta.url);",
     },
@@ -121,7 +124,7 @@ export async function bundle(outdir, {write = true} = {}) {
   return metafile
 }
 
-/** What the bundle promises, checked where it is made. */
+/** Checks the bundle's guarantees at build time. */
 function assertBundle(metafile) {
   if (Object.keys(metafile.inputs).some((file) => file.includes('node_modules/undici/')))
     throw new Error('undici is in the bundle.')

@@ -9,7 +9,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-/** The limits of start-up are those of the whole program: which chunks commands share depends on all of them. */
+/** The startup limits apply only to the complete program, because chunk sharing depends on all commands. */
 const IS_AUTOPILOT = /^(src|test)\/(.*\/)?autopilot[./]|^test\/(system\/|soak\/|unit\/startup\.)/
 const TRANSCRIPT = /^test\/commands\/transcripts\//
 const copy = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-client-'))
@@ -23,7 +23,7 @@ const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--
 for (const file of files) fs.cpSync(file, path.join(copy, file))
 fs.symlinkSync(path.resolve('node_modules'), path.join(copy, 'node_modules'))
 
-// What is left of it: tests and helpers that import it, its topic and its lines in records.
+// Remove the remaining references to the autopilot: tests and helpers that import it, its topic, and recorded lines.
 const edit = (file, change) =>
   fs.writeFileSync(path.join(copy, file), change(fs.readFileSync(path.join(copy, file), 'utf8')))
 const isMissing = (from, name) =>

@@ -21,12 +21,12 @@ export async function commonJs(files) {
       minifySyntax: true,
       minifyWhitespace: true,
       platform: 'node',
-      // import() becomes require(), which finds its way to the cached code.
+      // import() becomes require(), which uses the code cache.
       supported: {'dynamic-import': false},
       target: 'node20.19',
     })
     fs.mkdirSync(path.dirname(file), {recursive: true})
-    // The first line names the content, so that a start need not compute it. ES modules are strict by themselves.
+    // The first line is a content hash, so that startup need not compute it. CommonJS needs an explicit strict mode.
     fs.writeFileSync(file, `//${createHash('sha256').update(code).digest('hex')}\n"use strict";${code}`)
   }
 }

@@ -18,7 +18,7 @@ const bin = fileURLToPath(new URL('../bin/run.js', import.meta.url))
 const [program, ...programArgs] = process.env.STANDALONE ? [process.env.STANDALONE] : [process.execPath, bin]
 const manifest = fileURLToPath(new URL('../oclif.manifest.json', import.meta.url))
 const folder = fs.mkdtempSync(join(tmpdir(), 'homelab-demo-'))
-// The demo's own configuration: the cluster of whoever runs it is never touched.
+// Use a separate configuration, so that the demo never touches the user's cluster.
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HOMELAB_')))
 env.HOMELAB_CONFIG_DIR = folder
 
@@ -93,7 +93,7 @@ async function copies() {
   await homelab('autopilot status --lost home', [0, 10])
 }
 
-/** On a terminal it stays until Ctrl-C. */
+/** On a terminal, the dashboard runs until Ctrl-C. */
 async function dashboard() {
   process.stdout.write('\n$ homelab autopilot serve\n')
   const child = spawn(program, [...programArgs, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
@@ -150,7 +150,7 @@ function addFolderAndMail(port) {
   show('the file, with a folder and a mail address added', fs.readFileSync(file, 'utf8'))
 }
 
-/** Empties the folder of the photos meanwhile, as if its disk were not mounted. */
+/** Empties the photo folder during `work`, as if its disk were not mounted. */
 async function withoutDisk(work) {
   const [photos, disk] = [join(folder, 'photos'), join(folder, 'disk')]
   fs.renameSync(photos, disk)

@@ -43,7 +43,10 @@ const PROPERTY_KEYS = new Set([
 const NUMBERS = new Set(['maxLength', 'maximum', 'minLength', 'minimum'])
 const FLAGS = new Set(['default_key', 'optional'])
 
-/** These declare no parameters at all, and so Proxmox does not look at what it is given. All others without parameters refuse any. */
+/**
+ * These methods declare no parameter schema, so Proxmox does not validate their input. Other methods without parameters
+ * reject any.
+ */
 const UNCHECKED = new Set([
   'GET /access/ticket',
   'GET /cluster/firewall',

@@ -1,4 +1,4 @@
-/** Small faults that a tired programmer makes: where a source file could have one, and whether it would still compile. */
+/** Finds the possible mutations of a source file, and checks whether they still compile. */
 import path from 'node:path'
 import ts from 'typescript'
 
@@ -7,11 +7,11 @@ const INVERSE = {'<': '>=', '<=': '>', '>': '<=', '>=': '<', '===': '!==', '!=='
 const NEIGHBOUR = {'<': '<=', '<=': '<', '>': '>=', '>=': '>'}
 const JUNCTION = {'&&': '||', '||': '&&'}
 
-/** A moment more or less, or the order of equals: nobody could tell. */
+/** Time comparisons, where an off-by-one mutation is not observable. */
 const MOMENTS = /now\(\)|deadline|At\b|time\b/i
-/** Whether exactly so much is still allowed matters as little as a fifth request at the same time. */
+/** Limits, where the exact boundary does not matter. */
 const LIMIT = /^(LONGEST|MOST)_[A-Z_]+$/
-/** Texts for people, and what is only told to them. */
+/** Files that contain only user-facing text. */
 const TEXT_FILE = /-text\.ts$/
 const TEXT_NAME = /^(description|summary|examples|usage|hint|message|helpGroup|helpLabel|title)$/
 const TEXT_CALL = /^(failure|usageError|\w*(\.|\b)(debug|detail|notify|warn|warning|note|say|progress|onStep))$/
@@ -31,7 +31,7 @@ const leaves = (statement) => {
   )
 }
 
-/** Nobody waits for the end of this but the program itself. */
+/** Cleanup calls, whose completion no caller observes. */
 const isTidying = (called) => ts.isCallExpression(called) && /(^|\.)(close|rm)$/.test(called.expression.getText())
 
 /** The 0 in `counts[index] ?? 0` is for the type checker: the index is always there. */
@@ -42,7 +42,7 @@ const isForTypes = ({parent}) =>
 
 const isOrdering = (node) => ts.isCallExpression(node) && /\.(toS|s)ort$/.test(node.expression.getText())
 
-/** What could be wrong with one node: a kind, the node that is replaced, and by what. */
+/** Yields the mutations of one AST node: the kind, the replaced node and its replacement. */
 function* faultsOf(node, ordering) {
   const text = (part) => part.getText()
   if (ts.isIfStatement(node) || ts.isWhileStatement(node))
@@ -66,7 +66,7 @@ function* faultsOf(node, ordering) {
   }
   if (ts.isNumericLiteral(node) && !isForTypes(node) && !/^parallel:/.test(text(node.parent))) {
     const value = Number(text(node).replaceAll('_', ''))
-    // Nobody could tell a byte or a millisecond more.
+    // One more byte or millisecond is not observable.
     const isFine = value === 0 && /(Bytes|Ms|Seconds)\b/.test(text(node.parent))
     yield ['changed constant', node, String(isFine ? 1_000_000 : value < 100 ? value + 1 : value * 10)]
   }
@@ -74,7 +74,7 @@ function* faultsOf(node, ordering) {
     yield ['changed constant', node, node.kind === K.TrueKeyword ? 'false' : 'true']
 }
 
-/** Every fault that one file could have. */
+/** Returns all possible mutations of a file. */
 export function faultsIn(file, source) {
   if (TEXT_FILE.test(file)) return []
   const tree = ts.createSourceFile(file, source, ts.ScriptTarget.Latest, true)

@@ -1,7 +1,4 @@
-/**
- * Stands in for packages that others import but that never run here; scripts/bundle-diet.mjs says which and why. Should one be reached for all the same, it
- * fails loudly.
- */
+/** Stubs for packages that dependencies import but never run (see scripts/bundle-diet.mjs). Calling a stub throws. */
 const leftOut = (name) => () => {
   throw new Error(`${name} is not part of this build.`)
 }

@@ -1,6 +1,6 @@
 /**
- * The rules that no published ESLint plugin has: no cycles (those of types included), what files and folders are called and how many a folder has.
- * ARCHITECTURE.md says why; test/unit/architecture.test.ts breaks each of them on purpose.
+ * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, and
+ * folder size. ARCHITECTURE.md gives the reasons. test/unit/architecture.test.ts violates each rule on purpose.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -28,7 +28,7 @@ function onEachImport(callback) {
 }
 
 const noCycles = {
-  meta: {messages: {cycle: 'This import closes a circle: {{circle}}.'}, schema: [], type: 'problem'},
+  meta: {messages: {cycle: 'This import creates a cycle: {{circle}}.'}, schema: [], type: 'problem'},
   create(context) {
     const home = context.filename
     if (inSource(context, home) === undefined) return {}
@@ -82,7 +82,7 @@ function pathBetween(start, end) {
 const fileNames = {
   meta: {
     messages: {
-      barrel: 'No index.ts: import a thing from the file that holds it.',
+      barrel: 'No index.ts: import from the file that declares the name.',
       kebab: 'File and folder names are kebab-case.',
       layer: '{{folder}} is not a layer (see ARCHITECTURE.md).',
       topic: '{{folder}} is not a topic of {{layer}} (see TOPICS in eslint.config.js).',
@@ -93,7 +93,7 @@ const fileNames = {
   create(context) {
     const file = inSource(context, context.filename)
     if (file === undefined) return {}
-    /** The folders of each layer; undefined where it has whichever it likes. */
+    /** The allowed folders of each layer; undefined if any folder is allowed. */
     const [layers] = context.options
     return {
       Program(node) {
@@ -112,7 +112,7 @@ const fileNames = {
 
 const folderSize = {
   meta: {
-    messages: {full: '{{folder}} has {{count}} files, more than {{max}}: group them by what they are about.'},
+    messages: {full: '{{folder}} has {{count}} files, more than {{max}}: group them by topic.'},
     schema: [{type: 'integer'}],
     type: 'problem',
   },

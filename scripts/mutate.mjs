@@ -16,9 +16,9 @@ import {parseArgs} from 'node:util'
 import {faultsIn, typeChecker} from './faults.mjs'
 
 const ROOT = path.resolve(fileURLToPath(import.meta.url), '../..')
-/** Beyond what the tests took without a fault. */
+/** A run counts as hung if it takes this much longer than without a mutation. */
 const HANG_MS = 120_000
-/** Those of the simulator, the connection and the build say little of the rest and are slow. */
+/** Omits the simulator, connection and build tests, which are slow and cover little other code. */
 const TESTS = [
   ['test/unit/{domain,services,cli,config,repositories}/**/*.test.ts', 'test/contract/**/*.test.ts'],
   ['test/commands/**/*.test.ts'],
@@ -47,7 +47,7 @@ process.on('exit', () => {
 })
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130))
 
-/** Mulberry32: small, and the same everywhere. */
+/** Mulberry32, a small and portable random number generator. */
 function randomFrom(seed) {
   let state = seed
   return () => {
@@ -58,7 +58,10 @@ function randomFrom(seed) {
   }
 }
 
-/** Runs mocha in a copy: how it ended and what it printed. `usualMs`: how long the tests take; without it they may take as long as they like. */
+/**
+ * Runs mocha in a copy of the project, and returns its outcome and output. Without `usualMs`, the normal duration of
+ * the tests, there is no timeout.
+ */
 function mocha(copy, args, {env = {}, usualMs} = {}) {
   return new Promise((resolve) => {
     const child = spawn('npx', ['mocha', '--exit', '--reporter', 'dot', ...args], {
@@ -101,10 +104,10 @@ async function tryTests(copies) {
     .map((test) => ({...test, file: test.file.replace(/^.*\/(?=test\/)/, '')}))
 }
 
-/** Looks at what commands say of themselves, which is no function that runs. */
+/** This test reads command metadata, which function coverage does not record. */
 const EVERY_COMMAND = 'test/commands/every-command.test.ts'
 
-/** The tests that run something in a file; for a file of constants, those that run something in the files that import it. */
+/** Returns the tests that execute a file. For a file of constants, returns the tests that execute its importers. */
 function testsFor(tests, changed) {
   const isAbout = (test, file) =>
     test.sources.includes(file) || (test.file === EVERY_COMMAND && file.startsWith('src/cli/'))
@@ -123,7 +126,7 @@ async function noticedBy(copy, tests) {
   for (const stage of TESTS.keys()) {
     const chosen = tests.filter((test) => test.stage === stage).toSorted((a, b) => a.duration - b.duration)
     if (chosen.length === 0) continue
-    // Tests of commands take long, so only those are run that matter; of the others there are too many to name.
+    // Command tests are slow, so only the relevant ones run. The other tests are too many to select by title.
     const titles = chosen.map(({title}) => title.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`))
     const only = stage === 0 ? [] : ['--grep', `^(${titles.join('|')})$`]
     const usualMs = chosen.reduce((sum, {duration}) => sum + duration, 0)
@@ -143,7 +146,7 @@ function makeCopy(index) {
     cpSync(path.join(ROOT, file), path.join(copy, file))
   }
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(copy, 'node_modules'))
-  // Tests of the dashboard need what a build has made of it.
+  // Dashboard tests need the built dashboard.
   const dashboard = path.join(ROOT, 'dist/dashboard')
   if (existsSync(dashboard)) cpSync(dashboard, path.join(copy, 'dist/dashboard'), {recursive: true})
   return copy
@@ -153,7 +156,7 @@ const changeable = files.filter((file) => options.under.some((at) => file.starts
 const places = changeable.flatMap((file) => faultsIn(file, readFileSync(path.join(ROOT, file), 'utf8')))
 const compiles = typeChecker(ROOT, changeable)
 
-/** Random faults that still compile, each place once. */
+/** Yields random mutations that still compile, at most one per location. */
 function* faultsFor(seed) {
   const random = randomFrom(Number(seed))
   const left = [...places]

@@ -1,4 +1,4 @@
-/** Stands in for debug, with which oclif traces itself: it costs every start more than the list that is asked for. `--debug` traces what matters here. */
+/** A stub for the `debug` package, which oclif uses for tracing and which slows down startup. Use `--debug` instead. */
 const silent = Object.assign(() => {}, {enabled: false, extend: () => silent})
 
 export default () => silent

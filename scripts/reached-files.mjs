@@ -7,7 +7,7 @@ session.connect()
 session.post('Profiler.enable')
 session.post('Profiler.startPreciseCoverage', {callCount: true, detailed: false})
 
-/** The sources of which a function was called since the last time. */
+/** Returns the source files in which a function has run since the previous call. */
 function reached() {
   let scripts = []
   session.post('Profiler.takePreciseCoverage', (error, {result}) => (scripts = result))

@@ -97,7 +97,7 @@ export async function pagesOf(require, {commands, pjson, topics}) {
     {header: 'ENVIRONMENT', rows: VARIABLES},
     {header: 'FILES', rows: FILES},
   ]
-  // Topics inside others are on the page of the outer one, apart from those of Proxmox VE.
+  // Nested topics share the page of their parent, except for those under `proxmox`.
   const own = Object.keys(topics).filter((topic) => /^(proxmox )?\S+$/.test(topic))
   const described = commands.map((command) => {
     const id = command.id.replaceAll(':', ' ')

@@ -1,6 +1,6 @@
 /**
- * Makes everything for a release in `release/`: the program in one file and a Debian package, each for two processors, the archive for npm, an SBOM for each,
- * their SHA-256 sums, and notes from the changelog. The same sources give the same bytes.
+ * Builds a release in `release/`: the standalone binary and a Debian package for both architectures, the npm tarball,
+ * an SBOM for each, SHA-256 sums, and notes from the changelog. The build is reproducible.
  */
 import {execFileSync} from 'node:child_process'
 import {createHash} from 'node:crypto'
@@ -86,7 +86,7 @@ function copyright() {
   return `homelab: GPL-3.0-or-later, see /usr/share/common-licenses/GPL-3\n\nIt runs on Bun (MIT, https://bun.sh/docs/project/license). ${notices}`
 }
 
-/** The newest part of the changelog. */
+/** Returns the newest section of the changelog. */
 function notes() {
   const [, text = ''] =
     /^## \[.*?\].*?\n([^]*?)(?=^## \[|(?![^]))/m.exec(fs.readFileSync(path.join(root, 'CHANGELOG.md'), 'utf8')) ?? []

@@ -1,7 +1,7 @@
 /**
- * Keeps the number of files that a start loads small. esbuild makes a chunk for every combination of entries that share something, which for commands that
- * resemble each other means dozens of files of a kilobyte, each with its price at every start. So whatever `vm list` loads of ours is made part of every
- * command, which puts it into one chunk.
+ * Reduces the number of files loaded at startup. esbuild creates a chunk for every combination of entry points that
+ * share code, which gives dozens of tiny files. This plugin adds the modules that `vm list` loads to every command, so
+ * that they end up in one chunk.
  */
 import fs from 'node:fs'
 import path from 'node:path'

@@ -1,5 +1,5 @@
 /**
- * Makes the program one file, which needs no Node and no other files. Bun runs it, because its files start faster than those of Node: the code in them is compiled
+ * Builds the standalone binary, which needs no Node and no other files. Bun runs it, because its files start faster than those of Node: the code in them is compiled
  * already.
  *
  *     node scripts/standalone.mjs                `release/homelab`, for this processor
@@ -15,10 +15,10 @@ import {HOST_ARCH, RUNTIMES, runtimeFor} from './bun-runtime.mjs'
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
 /** Where the program finds its own files. */
 const INSIDE = '/$bunfs/root'
-/** Asked for inside try/catch, and as well missing. SQLite is in the runtime. */
+/** Optional modules that are imported inside try/catch. The runtime has SQLite built in. */
 const LEFT_OUT = ['typescript', 'source-map-support', '@photostructure/sqlite']
 
-/** Copies dist, with the code apart: the runtime finds code that it has compiled only through `require` with a fixed name. */
+/** Copies dist and separates the code, because Bun finds compiled code only through `require` with a fixed name. */
 function prepare(stage) {
   const all = fs.readdirSync(path.join(root, 'dist'), {recursive: true, encoding: 'utf8'}).sort()
   const code = all.filter((file) => file.endsWith('.cjs'))
@@ -35,7 +35,7 @@ function prepare(stage) {
     const place = `${INSIDE}/dist/${file}`
     const text = fs
       .readFileSync(from, 'latin1')
-      // Bun would insert the paths of this computer.
+      // Bun would embed the paths of the build machine.
       .replace('"use strict";', `$&var __filename='${place}',__dirname='${path.posix.dirname(place)}';`)
       // How oclif loads commands, hooks and help.
       .replaceAll(/\(0,import_chunk_\w+\.__require\)\(filePath\)/g, () => {
@@ -44,7 +44,7 @@ function prepare(stage) {
       })
     fs.mkdirSync(path.dirname(path.join(stage, 'code', file)), {recursive: true})
     fs.writeFileSync(path.join(stage, 'code', file), text, 'latin1')
-    // oclif looks whether the files of commands exist.
+    // oclif checks that the command files exist.
     if (!file.startsWith('chunks/')) fs.writeFileSync(to, '')
   }
 
@@ -60,7 +60,7 @@ const startOf = (entries) => `const code = {
 ${entries.map((file) => `  ${JSON.stringify(`${INSIDE}/dist/${file}`)}: () => require(${JSON.stringify(`./code/${file}`)}),`).join('\n')}
 }
 globalThis.homelabCode = (file) => code[file]()
-// That of Bun ignores that a disk is full.
+// Bun's console.log ignores a full disk.
 console.log = (...all) => void process.stdout.write(require('node:util').format(...all) + '\\n')
 const load = (name) => code['${INSIDE}/dist/cli/' + name + '.cjs']()
 process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
@@ -84,7 +84,7 @@ function build(processor, name, stage) {
   const assets = ['dist', 'package.json', 'oclif.manifest.json'].map((name) => `--asset=${name}`)
   const options = [
     ...['--compile', '--bytecode', '--format=cjs', '--minify-syntax', '--minify-whitespace'],
-    // Files in the folder where somebody starts the program must not change it.
+    // Files in the working directory must not affect the program.
     ...[
       '--no-compile-autoload-dotenv',
       '--no-compile-autoload-bunfig',

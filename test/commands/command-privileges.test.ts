@@ -13,7 +13,7 @@ type Release = keyof typeof RECORDED_PRIVILEGES
 const RECORD = fileURLToPath(new URL('../../src/domain/access/recorded-privileges.ts', import.meta.url))
 const TRANSCRIPTS = fileURLToPath(new URL('transcripts/', import.meta.url))
 
-/** Those on the demo cluster of that release. */
+/** Returns the scenes that run on the demo cluster of a release. */
 const scenesOf = (release: Release): readonly Scene[] =>
   fs
     .readdirSync(TRANSCRIPTS)

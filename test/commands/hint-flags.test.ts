@@ -13,7 +13,7 @@ function linesIn(folder: string): {file: string; line: string}[] {
   const files = fs.readdirSync(folder, {recursive: true, encoding: 'utf8'}).filter((name) => name.endsWith('.ts'))
   return files.flatMap((name) => {
     const file = path.join(folder, name)
-    // What a placeholder stands for is not known here.
+    // The values of placeholders are unknown here.
     const text = fs
       .readFileSync(file, 'utf8')
       .replaceAll('${topicOf(type)}', 'vm')

@@ -3,7 +3,7 @@ import {fullWords} from '../../src/cli/main.js'
 import {meantFlag} from '../../src/cli/usage-errors.js'
 import {allCommands, runCommand} from '../helpers/run-command.js'
 
-/** What people type who know other tools, and the command that does it. */
+/** Commands that users of other tools might type, and the equivalent homelab command. */
 const MEANT: Readonly<Record<string, string>> = {
   'vm get db': 'proxmox vm show db',
   'vm describe db': 'proxmox vm show db',
@@ -256,7 +256,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm label db prod': 'proxmox vm tag add NAME',
 }
 
-/** What people type without looking at the help, and what works at once. */
+/** Commands that users might guess without reading the help, and that must work as typed. */
 const WORKS = [
   'vm list',
   'vm ls',

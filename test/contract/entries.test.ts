@@ -9,7 +9,7 @@ import {loadSchema, type MethodSchema, type PropertySchema} from '../../src/sche
 const kinds = Object.entries({...access, ...cluster, ...network}) as [string, EntryKind][]
 const schemas = [loadSchema('8.4'), loadSchema('9.2')]
 
-/** Where the entries of the firewall are, whoever has them. */
+/** The API base path of the firewall entries for each kind of owner. */
 const BASES = {
   firewall: ['/cluster/firewall', '/nodes/{node}/firewall', '/nodes/{node}/qemu/{vmid}/firewall'],
   'firewall-rules': ['/cluster/firewall/rules', '/cluster/firewall/groups/{group}'],
@@ -42,7 +42,11 @@ function methodsOf({
 }
 
 const propertiesOf = ({parameters}: MethodSchema): Readonly<Record<string, PropertySchema>> =>
-  Object.assign({}, parameters.properties, ...(parameters.allOf ?? []).flatMap((subschema) => [subschema.properties ?? {}]))
+  Object.assign(
+    {},
+    parameters.properties,
+    ...(parameters.allOf ?? []).flatMap((subschema) => [subschema.properties ?? {}]),
+  )
 
 /** Descriptions in our own words have to agree with those of the API. */
 describe('entries of the configuration', () => {

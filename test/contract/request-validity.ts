@@ -9,8 +9,8 @@ export interface OutgoingRequest {
 }
 
 /**
- * What a Proxmox VE of this version would object to before it acts on a request: an unknown method (501) or parameters that it refuses (400). An
- * empty list: the request is valid.
+ * Returns why this Proxmox VE version would reject a request: an unknown method (501) or invalid parameters (400). The
+ * list is empty for a valid request.
  */
 export function requestProblems(version: PveVersion, {method, path, params = {}}: OutgoingRequest): string[] {
   const request = `${method} ${path} on ${version}`

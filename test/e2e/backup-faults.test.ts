@@ -26,7 +26,7 @@ const isStatus = ({method, path}: SentRequest): boolean =>
   method === 'GET' && path.includes('vzdump') && path.endsWith('/status')
 const JSON_TYPE = 'application/json;charset=UTF-8'
 
-/** What goes wrong, and what may come of it: `made` is a success, else the kind of the failure. */
+/** A fault and its allowed outcomes: `made` for success, or a failure kind. */
 interface Trouble {
   readonly name: string
   readonly expected: FailureKind | 'made'
@@ -84,7 +84,7 @@ class Scene {
     }
   }
 
-  /** Somebody else begins a backup. */
+  /** Starts a backup as another client. */
   async begin(vmid: number, storage: string): Promise<void> {
     const {status} = await clientOf(this.cluster.simulator).ask('POST', '/nodes/pve2/vzdump', {
       vmid: String(vmid),
@@ -206,7 +206,7 @@ const TROUBLES: readonly Trouble[] = [
     backups: 0,
     tasks: 0,
     async arrange(scene) {
-      // What a backup server has left is known to itself alone.
+      // Only the backup server itself knows its free space.
       await scene.fault({kind: 'storage-full', storage: 'nas', freeBytes: 0})
     },
   },

@@ -116,7 +116,7 @@ for (const pveVersion of RELEASES) {
       expect(clones.map((clone) => clone.isOk() || clone._unsafeUnwrapErr())).to.deep.equal([true, true, true])
       const names = (await run('lxc', 'list', '-l', 'name~^(one|two|three)$')).result
       expect(names).to.have.length(3)
-      // Somebody was refused and came back.
+      // At least one client was refused and retried.
       expect(sent().filter(({path}) => path.endsWith('/201/clone')).length).to.be.above(3)
     })
 

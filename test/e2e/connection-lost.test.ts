@@ -11,7 +11,7 @@ describe('a connection that is lost during a wait', () => {
   afterEach(() => cluster.stop())
 
   const QUICK = ['--poll-interval', '20ms']
-  /** The questions in vain: each is tried three times before it counts as unanswered. */
+  /** Drops the first requests. Each request is tried three times before it counts as failed. */
   const dropFirst = (part: string, count: number) => {
     let requested = 0
     cluster.meddle = ({method, path}) =>

@@ -220,7 +220,7 @@ describe('disks', () => {
     await open('files')
     const guests = cluster.simulator.world.store.of('guests')
     cluster.meddle = ({method, path}) => {
-      // The list still told the old node.
+      // The guest list still shows the old node.
       if (method === 'GET' && path.includes('/pending')) {
         cluster.meddle = undefined
         guests.update(200, {node: 'pve2', config: {...config(200), rootfs: 'files:200/vm-200-disk-0.raw,size=8G'}})

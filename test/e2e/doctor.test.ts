@@ -10,7 +10,7 @@ const DAYS = 40
 const NOON = 43_200
 const ROOT = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password'}
 
-/** What a shell calls homelab with. */
+/** Returns the homelab invocations in a shell line. */
 function commandsOf(line: string): string[][] {
   const {stdout} = spawnSync('sh', ['-c', `homelab() { printf '%s\\n' "$@" ''; }; ${line}`], {encoding: 'utf8'})
   return stdout

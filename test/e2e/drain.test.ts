@@ -89,7 +89,7 @@ for (const pveVersion of NEWEST) {
 
     it('all guests return to a node that was above its load limit', async () => {
       const nodes = cluster.simulator.world.store.of('nodes')
-      // Of 5 GiB the guests that run there take all, and the node itself needs some.
+      // The running guests use all 5 GiB, and the node itself also needs memory.
       nodes.update('pve2', {memoryBytes: 5 * 1024 ** 3, baseMemoryBytes: 1024 ** 3})
       const before = await where()
       expect((await node('drain', 'pve2')).exitCode).to.equal(0)

@@ -371,7 +371,7 @@ for (const pveVersion of RELEASES) {
         expect(new Date(`${result[0].localTime.slice(0, 10)}T00:00:00Z`).getUTCDay()).to.equal(6)
         const refused = await job('next', '--schedule', 'sometimes')
         expect(refused.exitCode).to.equal(2)
-        // What the remedy recommends has to be one.
+        // The suggested remedy must actually work.
         const [advice = ''] = String(refused.result.error.hint).split(';')
         const schedules = [...advice.matchAll(/"([^"]+)"/g)].map(([, schedule = '']) => schedule)
         expect(schedules).to.have.length.above(4)

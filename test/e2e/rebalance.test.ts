@@ -18,7 +18,7 @@ for (const pveVersion of RELEASES) {
       cluster = await startCluster({pveVersion})
     })
     beforeEach(async () => {
-      // What could have stayed on pve2 crowds pve1.
+      // Overload pve1 with guests that could have stayed on pve2.
       const moved = await cluster.run(['proxmox', 'vm', 'migrate', 'git', '--to', 'pve1'])
       expect(moved.exitCode, moved.stderr).to.equal(0)
       cluster.simulator.sendUpdates()

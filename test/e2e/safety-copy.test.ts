@@ -40,7 +40,10 @@ for (const storage of ['nas', 'pbs'] as const) {
       expect(covered.newest.volume).to.equal(volume)
       const prune = ['backup', 'prune', 'git', '--storage', storage, '--keep-last', '1']
       const [plan] = (await done(...prune, '--dry-run')).results
-      const marks = plan.backups.map((backup: {mark: string; volume: string}) => [backup.mark, backup.volume === volume])
+      const marks = plan.backups.map((backup: {mark: string; volume: string}) => [
+        backup.mark,
+        backup.volume === volume,
+      ])
       expect(marks).to.deep.equal([
         ['protected', false],
         ['protected', false],

@@ -94,7 +94,7 @@ describe('logins in a cluster', () => {
         '401 Permission denied - invalid csrf token',
         '401 permission denied - invalid PVE ticket',
       ])
-      // time also passes while an answer is on its way back
+      // The measured time includes the delivery of the response.
       for (const {took} of refusals) expect(took).to.be.within(DELAY_SECONDS, 5 * DELAY_SECONDS)
     })
 

@@ -8,7 +8,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
 
 const GIB = 1024 ** 3
-/** What a server without others has not. */
+/** Cluster terms, which do not apply to a single node. */
 const OF_CLUSTERS = /cluster|quorum|quorate|vote/i
 
 const solo: Fixture = {

@@ -5,7 +5,7 @@ import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {DISK_STORAGES, storageFixture, type DiskStorage} from '../helpers/storage-fixture.js'
 import {RELEASES} from '../helpers/releases.js'
 
-/** Nobody waits for a simulator. */
+/** Polls quickly, because simulated tasks finish fast. */
 const QUICK = {HOMELAB_POLL_INTERVAL: '5ms'}
 
 describe('snapshots', () => {

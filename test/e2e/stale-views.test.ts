@@ -39,7 +39,7 @@ describe('while the list of guests is out of date', () => {
   const reads = (): number =>
     cluster.requests.filter(({method, path}) => method === 'GET' && !/\/tasks\//.test(path)).length
 
-  /** Runs a command whose guests everybody knows, and the same while nobody does. */
+  /** Runs a command once with a current guest list and once with a stale one. */
   async function additional(command: string, known: string): Promise<number> {
     await run(known)
     const before = reads()

@@ -115,7 +115,7 @@ describe('template refresh', () => {
     const ahead = await later(31, '--older-than', '30d', '--dry-run')
     expect(ahead.json().results[0]).to.include({vmid, reason: 'too-old'})
     guests.update(String(vmid), {config: built})
-    // What was replaced is not built anew again.
+    // A template that was already replaced is not rebuilt.
     const next = await later(62, '--older-than', '30d', '--dry-run')
     expect(next.json().results.map(({target}: {target: string}) => target)).to.deep.equal(['lab-1 on pve3'])
     const replaced = await later(62, name)

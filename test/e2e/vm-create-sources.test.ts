@@ -257,7 +257,7 @@ for (const pveVersion of NEWEST) {
       const {results, summary} = json()
       expect(summary).to.deep.equal({ok: 3, failed: 0})
       expect(results.map(({target}: {target: string}) => target)).to.deep.equal(['work-1', 'work-2', 'work-3'])
-      // Those that are called alike keep away from each other, as far as there is room.
+      // Guests with similar names are spread across nodes as far as capacity allows.
       expect(results.map(({node}: {node: string}) => node)).to.deep.equal(['pve2', 'pve1', 'pve2'])
       const vmids = results.map(({vmid}: {vmid: number}) => vmid)
       expect(new Set(vmids).size).to.equal(3)
@@ -275,7 +275,9 @@ for (const pveVersion of NEWEST) {
       expect(name.json().error.message).to.contain('work-2')
       const vmid = await create('other', '--empty', '--node', 'pve3', '--count', '3', '--vmid', '99999')
       expect(vmid.exitCode).to.equal(0)
-      expect(vmid.json().results.map((created: {vmid: number}) => created.vmid)).to.deep.equal([99_999, 100_000, 100_001])
+      expect(vmid.json().results.map((created: {vmid: number}) => created.vmid)).to.deep.equal([
+        99_999, 100_000, 100_001,
+      ])
       const taken = await create('third', '--empty', '--node', 'pve3', '--count', '3', '--vmid', '99998')
       expect(taken.exitCode).to.equal(6)
       expect(await named('^third')).to.deep.equal([])

@@ -87,7 +87,7 @@ describe('files on storages', () => {
       expect(used.message).to.equal('nas:iso/my_file__1_.iso is used by scratch (VM 103) as ide2')
       expect(used.hint).to.contain('vm config set 103 ide2=none,media=cdrom')
 
-      // What the hint says: the drive is empty then.
+      // Follow the hint, which empties the drive.
       await done('vm', 'config', 'set', '103', 'ide2=none,media=cdrom')
       expect((await refused(2, 'iso', 'delete', 'my_file__1_.iso')).hint).to.contain('--yes')
       const planned = await done('iso', 'delete', 'my_file__1_.iso', '--dry-run')

@@ -54,7 +54,7 @@ for (const pveVersion of RELEASES) {
       expect(result.conditions.every(({met}: {met: boolean}) => met)).to.equal(true)
       const questions = cluster.requests.filter(({path}) => path.includes('/103/status/current'))
       expect(questions.length).to.be.at.least(4)
-      // The inside of a stopped VM is nobody's business.
+      // The guest agent of a stopped VM must not be queried.
       const inside = cluster.requests.findIndex(({path}) => path.includes('/103/agent/'))
       expect(cluster.requests.slice(0, inside).filter((request) => questions.includes(request)).length).to.be.at.least(
         3,

@@ -14,9 +14,9 @@ type ApiParams = Readonly<Record<string, number | string>>
 /** A simulated cluster without any network: calls go straight to its handlers. */
 export interface ApiWorld {
   readonly world: World
-  /** The answer's `data`; throws the PveError. `as`: somebody else asks. */
+  /** Returns the response's `data`, or throws the PveError. `as` sends the request as another user. */
   call(method: string, path: string, params?: ApiParams, as?: string): Promise<Answer>
-  /** The text of the error a call ends with, and of its parameters if there are any. */
+  /** Returns the error message of a call, including any parameter errors. */
   failure(method: string, path: string, params?: ApiParams, as?: string): Promise<string>
   /** Starts a task and waits for it: its exit status. */
   task(method: string, path: string, params?: ApiParams, as?: string): Promise<string>
@@ -25,7 +25,7 @@ export interface ApiWorld {
   close(): void
 }
 
-/** Opens a world from a fixture; everything that takes time happens at once, unless time is `stepped`. */
+/** Creates a simulated cluster from a fixture. Tasks finish immediately unless time is `stepped`. */
 export function openApiWorld(
   fixture: string,
   {

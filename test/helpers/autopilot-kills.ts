@@ -13,15 +13,15 @@ interface Ended {
 }
 
 /**
- * Kills runs of the autopilot at random moments and resumes them.
- * @returns what was wrong afterwards: a backup too many, too few or with other files, a second task, a lost message
+ * Kills autopilot runs at random moments and resumes them.
+ * @returns the violations: extra, missing or wrong backups, duplicate tasks and lost alerts
  */
 export async function autopilotKills({
   random,
   rounds,
   services,
 }: {
-  /** How often it is killed in the middle. */
+  /** The number of runs to kill. */
   readonly rounds: number
   /** At least 12: the guests of the fixture and some folders. */
   readonly services: number
@@ -48,7 +48,7 @@ export async function autopilotKills({
       const {tookMs, wasKilled} = await timed(random() * usualMs)
       if (!wasKilled) usualMs = tookMs
       const id = await lastRun(run)
-      // Killed before anything was recorded: nothing was done, either.
+      // The run was killed before it recorded or changed anything.
       if (!wasKilled || id === before.run) continue
       for (let attempt = 1; attempt <= 3; attempt++) {
         const resumed = await run(['resume', id, '--json'])

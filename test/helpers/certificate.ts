@@ -2,7 +2,7 @@ import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
 import {webcrypto} from 'node:crypto'
 
-/** A key pair with its certificate, as node:https wants them, and what a client needs to know it by. */
+/** A key and certificate in the format of node:https, with the fingerprint that a client pins. */
 export interface TestCertificate {
   readonly key: string
   readonly cert: string
@@ -19,8 +19,8 @@ const ALGORITHM = {name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256'}
 const DAY_MS = 24 * 60 * 60_000
 
 /**
- * A certificate that nobody but its own key vouches for.
- * @param now it is valid for a day before and after this time
+ * Creates a self-signed certificate.
+ * @param now the certificate is valid from a day before until a day after this time
  */
 export async function selfSigned(name: string, now = Date.now()): Promise<TestCertificate> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify'])

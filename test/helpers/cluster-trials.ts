@@ -10,7 +10,7 @@ import {dice, type Dice} from './random-clusters.js'
 import {randomFixture, startRandomCluster, type PveVersion} from './random-fixtures.js'
 import type {TestCluster} from './cluster.js'
 
-/** Guests of one node for which every way to place them is tried. */
+/** The maximum number of guests on a node for an exhaustive placement search. */
 const MAX_TO_SEARCH = 6
 
 interface Trial {
@@ -18,7 +18,7 @@ interface Trial {
   readonly oracle: Oracle
   readonly die: Dice
   readonly faults: string[]
-  /** Of journals. */
+  /** The environment that sets the journal location. */
   readonly env: Readonly<Record<string, string>>
 }
 
@@ -55,7 +55,10 @@ async function withCluster(
   return faults.map((fault) => `seed ${seed}: ${fault}`)
 }
 
-/** `placement explain` of some guests against the judge: every node once, nothing ranked that is impossible, nothing refused that is not. */
+/**
+ * Compares `placement explain` with the oracle. Each node must appear once, and be ranked only if it is possible and
+ * rejected only for a valid reason.
+ */
 export function explainTrial(seed: number): Promise<string[]> {
   return withCluster(seed, {small: false}, async ({cluster, die, faults, oracle}) => {
     for (const guest of oracle
@@ -96,7 +99,7 @@ export function explainTrial(seed: number): Promise<string[]> {
   })
 }
 
-/** Plans, drains a node, and brings its guests home, watched from the inside; every fault found. */
+/** Plans and drains a node, moves its guests back, and returns all violations seen in the simulator's state. */
 export function drainTrial(seed: number, small: boolean): Promise<string[]> {
   return withCluster(seed, {small}, async (trial) => {
     const {cluster, die, env, faults, oracle} = trial
@@ -139,7 +142,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
 
     if (drained.exitCode !== 0) faults.push(`the drain ends with ${drained.exitCode}: ${drained.stdout}`)
     const touched = new Set([...plan.moves, ...plan.shutdowns].map(({vmid}: Row) => vmid))
-    // The nodes are judged anew, and their load may have changed since the dry run.
+    // The nodes are ranked again, and their load may have changed since the dry run.
     const moved = new Map((drained.json().moved as Row[]).map(({to, vmid}) => [vmid, to]))
     const planned = (plan.moves as Row[]).map(({vmid}) => vmid)
     if (planned.some((vmid) => !moved.has(vmid)) || moved.size !== planned.length)
@@ -167,7 +170,7 @@ interface State {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** Without what a move has to change: the names of copied volumes, and sizes and formats it writes down. */
+/** Returns the guest states without the values that a migration changes: volume names, sizes and formats. */
 function states(oracle: Oracle): Map<number, State> {
   const plain = (value: number | string): string =>
     String(value)
@@ -219,7 +222,7 @@ function checkPlan(
   for (const {to, vmid} of plan.moves) {
     const guest = oracle.guest(vmid)!
     const {hard} = oracle.obstacles(guest, to, request)
-    // Who is kept apart from whom counts as it will be then.
+    // Anti-affinity is checked against the final placement instead.
     hard.delete('affinity')
     if (hard.size > 0) faults.push(`${vmid} is to go to ${to}, against ${[...hard].join()}`)
     if (guest.run !== undefined) coming.set(to, (coming.get(to) ?? 0) + oracle.memoryOf(guest))
@@ -233,7 +236,7 @@ function checkPlan(
     faults.push(`all could leave, and ${stays.map(({reason, vmid}) => `${vmid}: ${reason}`).join('; ')}`)
 }
 
-/** Whether there is a place for all of some guests, in the strictest reading; by trying every one. */
+/** Checks by exhaustive search whether all the guests fit on other nodes under the strictest rules. */
 function canLeave(
   oracle: Oracle,
   node: string,
@@ -262,7 +265,7 @@ function canLeave(
   return rules.length === 0 && place(0)
 }
 
-/** Looks at the memory of every node whenever a request comes in. */
+/** Checks the memory of every node on each request. */
 function watchMemory({cluster, faults, oracle}: Trial, ceiling: number): void {
   const before = new Map(oracle.nodes().map((node) => [node, oracle.promised(node)]))
   cluster.meddle = () => {

@@ -12,29 +12,29 @@ import type {Answer} from './api-world.js'
 
 export type Params = Readonly<Record<string, number | string>>
 
-/** Which node is asked, and by whom; by default n1 by root's token. */
+/** The node that receives a request, and the user. Default: n1 and root's token. */
 export interface Asked {
   readonly via?: string
   readonly user?: string
-  /** Which process of the asked node's server answers; by default one that has just started. */
+  /** The server process that answers. Default: a newly started one. */
   readonly worker?: string
 }
 
 /** Three nodes n1, n2, n3 without guests; time passes only when a test says so or a call has to wait. */
 export interface Cluster {
   readonly world: World
-  /** The answer's `data`; throws what the call ends with. */
+  /** Returns the response's `data`, or throws the call's error. */
   call(request: string, params?: Params, requested?: Asked): Promise<Answer>
   /**
-   * How a call ends: `200 …` with the data as JSON, `task: …` with the exit status of the task it started, or status, text and errors. Lets time pass until
-   * then.
+   * Advances time until a call ends. Returns `200 …` with the data as JSON, `task: …` with the task's exit status, or
+   * the HTTP status, message and errors.
    */
   outcome(request: string, params?: Params, requested?: Asked): Promise<string>
   /** Virtual seconds the last call needed, without its task. */
   took(): number
   /** The log of the last task. */
   log(): readonly string[]
-  /** Makes guests and waits for them: throws where that fails. */
+  /** Creates guests and waits for them. Throws on failure. */
   make(...guests: readonly [string, Params][]): Promise<void>
   close(): void
 }

@@ -21,7 +21,7 @@ export interface SentRequest {
   readonly path: string
 }
 
-/** What to do to a request instead of passing it on; undefined lets it through. */
+/** Decides how to interrupt a request. Returning undefined lets it through. */
 export type Meddle = (request: SentRequest, query: string) => Interruption | undefined
 
 /** A simulated cluster over real HTTPS, and commands that talk to it. */
@@ -77,7 +77,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
   })
 }
 
-/** The cluster as a process of its own sees it: with its own connection. */
+/** Opens a new connection to the cluster, as a separate process would. */
 export function pveFor({simulator}: TestCluster, timing: Timing = {...systemClock, random: Math.random}): Pve {
   const connection = openConnection({
     endpoints: [simulator.url],

@@ -4,7 +4,7 @@ import path from 'node:path'
 
 import type {AppEnvironment} from '../../src/config/locations.js'
 
-/** A configuration folder of a test's own, removed after it. */
+/** A temporary config folder that is removed after the test. */
 export class ConfigFolder {
   readonly path = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-config-'))
   #counter = 0

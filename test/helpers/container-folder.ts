@@ -3,16 +3,16 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-/** A folder that is a container to the programs in it: this computer's files, with changes of its own. Needs root. */
+/** A folder that acts as a container: this machine's files with private changes on top. Needs root. */
 export interface ContainerFolder {
-  /** For the PATH: `ssh` and `pct` that run their commands in the container, or for hosts, on this computer. */
+  /** A folder for the PATH. Its `ssh` and `pct` run commands in the container, or on this machine for hosts. */
   readonly programs: string
   read(file: string): string
-  /** All commands that were run in the container, a line each, without what differs from run to run. */
+  /** Returns the commands run in the container, one per line, without values that vary between runs. */
   commands(): readonly string[]
-  /** From now on, the call of `pct` with this number ends whoever has started ssh. */
+  /** Makes the nth call of `pct` kill the process that started ssh. */
   killAt(call: number): void
-  /** Forgets what was installed. */
+  /** Removes everything that was installed. */
   empty(): void
   remove(): void
 }
@@ -30,7 +30,7 @@ shift
 export CALLER=$PPID
 exec /bin/sh -c "$*"`
 
-/** Starts what the unit says, as systemd would. */
+/** Starts the unit's command, as systemd would. */
 const SYSTEMCTL = `pid=/run/homelab-autopilot.pid
 stop() { [ ! -f $pid ] || kill -KILL "$(cat $pid)"; rm -f $pid; }
 case "$1" in
@@ -62,7 +62,7 @@ export function containerFolder(): ContainerFolder {
   const devices = {null: '3', zero: '5', random: '8', urandom: '9'}
   for (const [name, minor] of Object.entries(devices))
     execFileSync('mknod', ['-m', '666', path.join(root, 'dev', name), 'c', '1', minor])
-  // Folders of their own, because other programs write to those of this computer at the same time.
+  // These folders are private, because other programs write to the real ones concurrently.
   const own = ['root', 'mnt'].map((name) => path.join(root, name))
   for (const ownFolder of own) mount('-t', 'tmpfs', 'tmpfs', ownFolder)
   const empty = (): void => {

@@ -7,11 +7,11 @@ import {PROGRAM, RUNTIME} from './program.js'
 import type {Dice} from './random-clusters.js'
 
 const MIB = 2 ** 20
-/** A new backup takes longer than to copy it, so that each is copied to a server so many times. */
+/** Each backup is copied to the server this many times, because creating one is slower than copying it. */
 const TIMES = 6
-/** The share of the data after which all of it counts as copied: the sizes of archives and packs differ a little. */
+/** The share of the data at which a copy counts as complete. Archives and packs differ slightly in size. */
 const ALL = 0.97
-/** So much longer than the transfer is the time in which copies are interrupted: they are then read back, and old ones are deleted. */
+/** Extends the interruption window past the transfer by this share, to also hit verification and pruning. */
 const AFTERWARDS = 0.5
 const LOOK_MS = 5
 
@@ -28,14 +28,14 @@ export interface CopyTrial {
 }
 
 export interface CopyTrialResult {
-  /** What was wrong. */
+  /** The violations found. */
   readonly broken: readonly string[]
-  /** For each interruption: what was sent afterwards, as a share of a new copy. */
+  /** The data sent after each interruption, as a share of a full copy. */
   readonly sent: readonly number[]
 }
 
 interface Interruption {
-  /** It comes when so much has arrived, and after this time. */
+  /** The interruption happens after this many bytes have arrived, plus a delay. */
   readonly afterBytes: number
   readonly afterMs: number
   begin(pid: number): void
@@ -62,14 +62,17 @@ export async function copyKills(
     const {exitCode, result} = await lab.run('backup', 'run')
     if (exitCode !== 0) throw new Error(JSON.stringify(result))
   }
-  /** True if the newest backup is said to be in the place. */
+  /** True if the newest backup is reported to be at the destination. */
   const isSaid = async (): Promise<boolean> => {
     const {result} = await lab.run('status', 'photos')
     if (result.copies === undefined) throw new Error(JSON.stringify(result))
     const [{state, time = ''}] = result.copies
     return state === 'ok' && time.slice(0, 19) === result.backupTime.slice(0, 19)
   }
-  /** What is different in the newest copy. Usually restic itself is asked, which is quicker than to restore it. */
+  /**
+   * Returns how the newest copy differs from the source. Usually queries restic directly, which is faster than a
+   * restore.
+   */
   const difference = async (round: number): Promise<string> => {
     if (place === 'cloud' && round % TIMES !== 0) return lab.differenceInCloud(backend === 'files')
     const {exitCode, result} = await lab.run('backup', 'restore', 'photos', '--from', place, '--to', lab.at('restored'))
@@ -89,7 +92,7 @@ export async function copyKills(
       again = lab.keep()
     } else again()
     const moment = random.next() * (1 + AFTERWARDS)
-    // Sometimes the server is there again at once, and sometimes it only seems to be there.
+    // The server either returns immediately, becomes unreachable, or stops responding.
     const outage = random.pick([undefined, 'away', 'silent'] as const)
     // Sometimes only the program itself dies, and restic goes on for a while.
     const kill = random.chance(0.25) ? (pid: number) => void process.kill(pid, 'SIGKILL') : killAll
@@ -119,7 +122,7 @@ export async function copyKills(
     round++
   }
 
-  // What is left of a copy that is not completed, because there is a newer backup, is deleted.
+  // An incomplete copy must be deleted once a newer backup replaces it.
   await backUp()
   await copying(lab, place, size, {afterBytes: MIB, afterMs: 0, begin: killAll})
   await backUp()

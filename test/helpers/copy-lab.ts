@@ -12,10 +12,7 @@ import type {S3Server} from './s3-server.js'
 /** The password of `quickRepository`. */
 export const QUICK_PASSWORD = 'correct horse'
 
-/**
- * The files of an empty repository of restic whose password takes no time to check, unlike that of a real one (N, r and p in the
- * key are as low as they can be).
- */
+/** The files of an empty restic repository with the cheapest scrypt parameters, so that opening it is fast. */
 export function quickRepository(): ReadonlyMap<string, Buffer> {
   const files: Record<string, string> = JSON.parse(fs.readFileSync('test/fixtures/quick-repository.json', 'utf8'))
   return new Map(Object.entries(files).map(([name, data]) => [name, Buffer.from(data, 'base64')]))
@@ -29,7 +26,7 @@ export function putQuickRepository(folder: string): void {
 
 /** A computer with photos, an S3 server, and folders that stand for disks. */
 export class CopyLab {
-  /** Commands run one after the other, because their output is captured. */
+  /** Commands run sequentially, because their output is captured. */
   static #last: Promise<unknown> = Promise.resolve()
   readonly home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-copies-'))
   now = (): number => Date.now()
@@ -92,12 +89,12 @@ export class CopyLab {
     fs.appendFileSync(this.at('cloud.env'), 'RESTIC_PACK_SIZE=4\n')
   }
 
-  /** Returns how to make the copies on the server, and what this computer knows of them, as they are now. */
+  /** Saves the copies on the server and the local state. Returns a function that restores both. */
   keep(): () => void {
     const [objects, state, kept] = [new Map(this.s3.objects), this.at('state'), this.at('kept')]
     const put = (from: string, to: string): void => {
       fs.rmSync(to, {recursive: true, force: true})
-      // Not in this process: to close a file of SQLite would remove the locks of connections that are still open here.
+      // Copy in a child process: closing an SQLite file here would release the locks of open connections.
       execFileSync('cp', ['-a', from, to])
     }
     put(state, kept)
@@ -108,7 +105,7 @@ export class CopyLab {
     }
   }
 
-  /** Changes a bit of an archive; the second time, that repairs it. */
+  /** Flips a bit in an archive. Calling it again repairs the archive. */
   damage(folder: string, at = -1): void {
     const archives = fs.readdirSync(this.at(folder)).filter((name) => name.endsWith('.zst'))
     const file = path.join(this.at(folder), archives.sort().at(at)!)
@@ -124,14 +121,14 @@ export class CopyLab {
     fs.renameSync(this.at('new-disk'), this.at(name))
   }
 
-  /** What is different in restored photos. */
+  /** Returns how the restored photos differ from the originals. */
   difference(folder: string): string {
     const restored = path.join(folder, this.at('photos'))
     return spawnSync('diff', ['-r', this.at('photos'), restored], {encoding: 'utf8'}).stdout
   }
 
   /**
-   * What is different in the newest copy on the server. There must be only one photo.
+   * Returns how the newest copy on the server differs from the source, which must have exactly one photo.
    * @param isPacked true if it was stored as an archive
    */
   async differenceInCloud(isPacked: boolean): Promise<string> {

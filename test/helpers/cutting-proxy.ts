@@ -3,9 +3,9 @@ import net, {type AddressInfo, type Socket} from 'node:net'
 /** Passes TCP connections on to a server, and can cut one in the middle. */
 export interface CuttingProxy {
   readonly port: number
-  /** The next connection ends as soon as so many bytes of the client have been passed on. */
+  /** Cuts the next connection after forwarding this many bytes from the client. */
   cutNextAfter(bytes: number): void
-  /** Of the connection that was cut or was to be cut: how many bytes of the client were passed on. */
+  /** The number of client bytes forwarded on the connection that was selected for cutting. */
   readonly passed: number
   close(): Promise<void>
 }

@@ -15,7 +15,7 @@ export const describeAsRoot = (name: string, tests: (this: Suite) => void): void
   else process.stderr.write(`${name} are not tested: a daemon needs root\n`)
 }
 
-/** What an image of the registry does. */
+/** The behavior of an image in the test registry. */
 export interface TestImage {
   /** A line for the shell of busybox. */
   readonly runs: string
@@ -104,7 +104,7 @@ export class TestDocker {
     return `127.0.0.1:${this.#port}/${name}`
   }
 
-  /** Publishes an image. What is here under its name stays as it is, because the registry has a second name. */
+  /** Publishes an image under the registry's second host name, so that the local tag stays unchanged. */
   publish(name: string, {health, runs, version}: TestImage): void {
     const there = `localhost:${this.#port}/${name}`
     const changes = [
@@ -118,7 +118,7 @@ export class TestDocker {
     this.run('docker', 'image', 'rm', there)
   }
 
-  /** Of the image that Compose would start. */
+  /** Returns the version of the image that Compose would start. */
   version(name: string): string {
     const format = '{{index .Config.Labels "org.opencontainers.image.version"}}'
     return this.run('docker', 'image', 'inspect', '--format', format, this.image(name)).trim()

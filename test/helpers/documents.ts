@@ -33,7 +33,7 @@ function stepsOf(block: string): Step[] {
     })
 }
 
-/** What differs from run to run, and how wide it makes a column. */
+/** Masks values that vary between runs, and the column widths that depend on them. */
 function withoutMeasures(text: string): string {
   return text
     .replaceAll(/\d{4}[-_]\d\d[-_]\d\d[-_ ]\d\d[:_]\d\d[:_]\d\dZ?/g, 'TIME')

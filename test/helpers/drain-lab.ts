@@ -42,10 +42,10 @@ interface LabTask {
   over: boolean
 }
 
-/** The end of a process at one moment: nothing of it acts any more. */
+/** Thrown to simulate the death of a process. */
 export class Killed extends Error {}
 
-/** A process that dies at its n-th act on the world, just before it or just after. */
+/** A process that dies just before or after its nth side effect. */
 export class Mortal {
   acts = 0
   #dead = false
@@ -70,11 +70,11 @@ export class Mortal {
   }
 }
 
-/** Nodes and guests whose migrations, starts and shutdowns go on whatever becomes of who asked for them. */
+/** Simulated nodes and guests. Migrations, starts and shutdowns continue even if the requesting process dies. */
 export class DrainLab {
   readonly clock = new FakeClock()
   readonly guests = new Map<number, LabGuest>()
-  /** What must never happen. */
+  /** The invariant violations found. */
   readonly wrongs: string[] = []
   quorate = true
   readonly offline = new Set<string>()
@@ -90,13 +90,13 @@ export class DrainLab {
     for (const guest of guests) this.guests.set(guest.vmid, {...guest})
   }
 
-  /** Where each guest is and how: `n2 running`. */
+  /** Returns the node and status of each guest: `n2 running`. */
   state(): Record<number, string> {
     this.pass()
     return Object.fromEntries([...this.guests].map(([vmid, {node, status}]) => [vmid, `${node} ${status}`]))
   }
 
-  /** Lets everything that is under way end. */
+  /** Finishes all running tasks. */
   rest(): void {
     this.clock.advance(1_000_000)
     this.pass()

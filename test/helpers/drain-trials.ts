@@ -6,7 +6,10 @@ import {dice} from './random-clusters.js'
 const PATIENCE: WaitOptions = {deadline: Number.MAX_SAFE_INTEGER}
 const IMMORTAL = 0
 
-/** What was wrong in so many random drains, each killed a few times on the way out, resumed, and half of them killed on the way back. */
+/**
+ * Runs random drains, killing and resuming each several times. Half of them are also killed while the guests return.
+ * Returns the violations.
+ */
 export async function drainTrials(rounds: number, seed: number): Promise<{wrongs: string[]; kills: number}> {
   const wrongs: string[] = []
   let kills = 0
@@ -66,7 +69,7 @@ async function drainTrial(seed: number): Promise<{wrongs: string[]; kills: numbe
       } catch (error) {
         if (!(error instanceof Killed)) throw error
         kills++
-        // The next life begins while things are under way, or long after.
+        // The next process starts either while tasks still run or after they have finished.
         if (random() < 0.3) lab.rest()
         if (!resume) return
       }

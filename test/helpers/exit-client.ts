@@ -1,4 +1,7 @@
-/** A process of its own that asks once and then has nothing more to do: URL, fingerprint, and whether it closes the connection. */
+/**
+ * A process that sends one request and should then exit. Arguments: URL, fingerprint, and whether to close the
+ * connection.
+ */
 import {Secret} from '../../src/domain/text/secret.js'
 import {openConnection} from '../../src/proxmox/connection.js'
 

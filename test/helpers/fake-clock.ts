@@ -1,6 +1,6 @@
 import type {Timing} from '../../src/repositories/pve.js'
 
-/** A clock that stands still unless told otherwise, and on which sleeping takes no time but is counted. */
+/** A manual clock. Sleeping returns immediately and advances the time. */
 export class FakeClock implements Timing {
   readonly slept: number[] = []
   #now: number

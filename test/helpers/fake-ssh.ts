@@ -13,7 +13,7 @@ export interface FakeSsh {
   readonly env: typeof ALLOW_SSH & {readonly PATH: string}
   /** The arguments of each call of ssh. */
   calls(): string[][]
-  /** Those of each call of pct. */
+  /** The arguments of each call of pct. */
   pctCalls(): string[][]
   /** From now on, ssh cannot log in. */
   fail(message: string): void
@@ -21,8 +21,8 @@ export interface FakeSsh {
 }
 
 /**
- * An `ssh` that writes down what it was called with and gives the words after the host to a shell, as a real one does on the other side; its
- * `pct exec ID -- …` runs the words themselves.
+ * Creates an `ssh` that records its arguments and runs the remote command in a local shell. Its `pct exec ID -- …` runs
+ * the command directly.
  */
 export function fakeSsh(): FakeSsh {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ssh-'))

@@ -2,7 +2,7 @@ import {randomInt} from 'node:crypto'
 import {once} from 'node:events'
 import net from 'node:net'
 
-/** A port on which nothing listens. It lies below those that the system gives to other tests meanwhile. */
+/** Returns an unused port below the ephemeral range, so that the system cannot assign it to another test. */
 export async function freePort(): Promise<number> {
   const port = randomInt(20_000, 32_000)
   const probe = net.createServer().listen(port, '127.0.0.1')

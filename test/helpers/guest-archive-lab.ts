@@ -32,14 +32,14 @@ export class GuestArchiveLab {
     return this.cluster.simulator.world.store.of('volumes')
   }
 
-  /** Backs guests up with the contents of a file from now on. */
+  /** Sets the archive contents for future guest backups. */
   fill(contents: string, isCompressed = true): void {
     this.#end = isCompressed ? '.zst' : '.vma'
     if (isCompressed) execFileSync('zstd', ['-q', '-1', '-f', contents, '-o', this.at('next')])
     else fs.copyFileSync(contents, this.at('next'))
   }
 
-  /** The storage with the backup is lost. */
+  /** Simulates losing the storage that has the backup. */
   lose(): void {
     this.#volumes.delete(volumeKey(this.#made!))
     fs.rmSync(this.at(this.#made!.volid.split('/')[1]!))
@@ -51,7 +51,7 @@ export class GuestArchiveLab {
     fs.rmSync(this.folder, {recursive: true, maxRetries: 10})
   }
 
-  /** Gives new backups their file, and lists whatever is in the folder, as Proxmox VE does it. */
+  /** Creates files for new backups, and lists every file in the folder as Proxmox VE does. */
   #look(): undefined {
     for (const volume of [...this.#volumes.values()].filter(
       ({volid}) => /vzdump/.test(volid) && volid.endsWith(this.#end),

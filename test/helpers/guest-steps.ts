@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import type {TestCluster} from './cluster.js'
 
-/** Commands on guests, one after the other, and what the simulated cluster holds after them. */
+/** Helpers that run guest commands and inspect the simulated cluster afterwards. */
 export function stepsOn(cluster: () => TestCluster) {
   const run = async (...argv: string[]) => {
     const {json, exitCode} = await cluster().run(['proxmox', ...argv, '--json'])
@@ -11,13 +11,13 @@ export function stepsOn(cluster: () => TestCluster) {
 
   return {
     run,
-    /** A command that has to succeed: its result. */
+    /** Runs a command that must succeed, and returns its result. */
     async done(...argv: string[]) {
       const {exitCode, result} = await run(...argv)
       expect(exitCode, `${argv.join(' ')}: ${JSON.stringify(result)}`).to.equal(0)
       return result
     },
-    /** A command that has to end with this exit code before it has sent anything but reads: its error. */
+    /** Runs a command that must exit with this code without sending a write request, and returns its error. */
     async refused(exitCode: number, ...argv: string[]) {
       cluster().requests.length = 0
       const outcome = await run(...argv)

@@ -1,11 +1,11 @@
 import type {Timing} from '../../src/repositories/pve.js'
 
-/** A clock on which all sleep until `wake`. */
+/** A clock on which every sleep lasts until `wake` is called. */
 export class HeldClock implements Timing {
   readonly #sleepers = new Map<() => void, number>()
   #notice = (): void => {}
 
-  /** @param now what time it is, in ms since 1970 */
+  /** @param now returns the current time in ms since 1970 */
   constructor(readonly now: () => number) {}
 
   random(): number {

@@ -18,11 +18,11 @@ import {memoryDatabase} from './memory-database.js'
 import {dice, type Dice} from './random-clusters.js'
 import {StubAutopilot} from './stub-autopilot.js'
 
-/** Longer than any trial takes on a busy computer; what takes longer waits for something that never comes. */
+/** A trial that takes longer than this is hung, even on a busy machine. */
 const FOREVER_MS = 300_000
 const TIB = 2 ** 40
 
-/** What somebody can do who can write to the backup folder. */
+/** The attacks available to someone with write access to the backup folder. */
 const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
   function change({die}, file) {
     const content = fs.readFileSync(file)
@@ -56,7 +56,7 @@ const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
     fs.rmSync(path.join(root, '.homelab-backups'), {force: true})
     execFileSync('mkfifo', [path.join(root, '.homelab-backups')])
   },
-  /** Another archive with a description that fits, or the same archive under another name and date. */
+  /** Forges another archive with a matching manifest, or reuses the archive under another name and date. */
   function invent({die, evil, files, root}, file) {
     const [archive = '', id = ''] = /^(.*)\.(?:tar\.zst|json|files\.gz)$/.exec(path.basename(file)) ?? []
     const manifest = path.join(root, 'photos', `${id}.json`)
@@ -85,7 +85,7 @@ const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
   },
 ]
 
-/** Returns the text of a file, unless an earlier deed has left no JSON there. */
+/** Returns the text of a file, unless an earlier attack has replaced its JSON. */
 function readJson(file: string): string | undefined {
   try {
     const text = fs.readFileSync(file, 'utf8')
@@ -95,7 +95,7 @@ function readJson(file: string): string | undefined {
   }
 }
 
-/** Does something to the backup folder before each program starts. */
+/** Tampers with the backup folder before each program starts. */
 class WatchedPrograms extends Programs {
   onStart = (): void => {}
 
@@ -113,7 +113,7 @@ interface Lab {
   readonly die: Dice
   readonly root: string
   readonly outside: string
-  /** Archives that write elsewhere, or have no end. */
+  /** Archives that write outside the target, or are endless. */
   readonly evil: readonly string[]
   /** All files of the service in the backup folder. */
   readonly files: readonly string[]
@@ -151,7 +151,10 @@ function describe(folder: string): string {
   return execFileSync('sh', words, {encoding: 'utf8'})
 }
 
-/** Restores in place and tests restores while somebody changes the backup folder. Returns what must not happen, and how many succeeded. */
+/**
+ * Runs in-place restores and restore tests while an attacker changes the backup folder. Returns the violations and the
+ * number of successes.
+ */
 export async function hostileTrials({
   seed,
   trials,

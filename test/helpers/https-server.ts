@@ -11,14 +11,14 @@ export interface Received {
   readonly url: string
   readonly headers: IncomingMessage['headers']
   readonly body: string
-  /** Which of the server's connections it came over, from 1. */
+  /** The number of the connection that carried the request, starting at 1. */
   readonly connection: number
 }
 
 export interface TestServer {
   readonly url: string
   readonly port: number
-  /** What arrived, in order. */
+  /** The received requests, in order. */
   readonly received: Received[]
   /** Finished TLS handshakes. */
   readonly connections: () => number
@@ -29,7 +29,7 @@ export interface TestServer {
 
 export type Handler = (request: Received, response: ServerResponse, socket: Socket) => void
 
-/** A small HTTPS server that keeps what it is asked. */
+/** Starts a small HTTPS server that records its requests. */
 export async function httpsServer(
   certificate: TestCertificate,
   handler: Handler,

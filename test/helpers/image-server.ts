@@ -8,7 +8,7 @@ import {ConfigFolder} from './config-folder.js'
 export class ImageServer {
   /** Requests by method and path, in order. */
   readonly requested: string[] = []
-  /** What the list says; undefined: the truth. */
+  /** Overrides the published checksum. Undefined publishes the correct one. */
   published: string | undefined
   image = Buffer.alloc(5000, 7)
   private silent = false
@@ -45,7 +45,7 @@ export class ImageServer {
     return createHash('sha256').update(this.image).digest('hex')
   }
 
-  /** Of the file on a storage. */
+  /** The name of the image file on a storage. */
   get file(): string {
     return `lab-cloudimg-amd64-sha256-${this.sha256.slice(0, 16)}.qcow2`
   }
@@ -55,7 +55,7 @@ export class ImageServer {
     return this.requested.filter((request) => request === 'GET /lab-cloudimg-amd64.img').length
   }
 
-  /** From now on nothing is said about checksums. */
+  /** Stops serving the checksum lists. */
   closeLists(): void {
     this.silent = true
   }

@@ -5,12 +5,12 @@ import {isEnabledOn, isShared} from '../../src/simulator/views/node-figures.js'
 
 import type {World} from '../../src/simulator/kernel/world.js'
 
-/** What must hold at any moment, whatever was done or cut off before; one line for each thing that does not. */
+/** Checks the invariants that must hold at all times, even after interruptions. Returns one line per violation. */
 export function brokenInvariants(world: World): string[] {
   return [...brokenGuests(world), ...brokenVolumes(world), ...overfullStorages(world), ...ghostTasks(world)]
 }
 
-/** What must hold besides once nothing runs any more and every node is back. */
+/** Checks the additional invariants that hold once all tasks have ended and all nodes are online. */
 export function brokenAtRest(world: World): string[] {
   const tasks = [...world.store.of('tasks').values()]
   const unfinished = tasks.filter(({status}) => status === undefined).map(({upid}) => `${upid} never ended`)
@@ -94,7 +94,7 @@ function ghostTasks(world: World): string[] {
     .map(({upid}) => `${upid} runs on a dead node`)
 }
 
-/** A lock at rest is that of a suspended guest, or what a task left that died with its node or could not write for lack of quorum. */
+/** An idle guest may only be locked if it is suspended, or if a task died with its node or lost quorum. */
 function unexplainedLocks(world: World): string[] {
   const tasks = [...world.store.of('tasks').values()]
   const died = tasks.filter(
@@ -105,10 +105,10 @@ function unexplainedLocks(world: World): string[] {
     .filter(({config, snapshots = {}, vmid}) => {
       const {lock} = config
       if (lock === undefined || lock === 'suspended') return false
-      // as a real one: an interrupted deletion is in the list of snapshots, to be taken up again
+      // As on a real server, an interrupted deletion stays in the snapshot list so that it can be retried.
       if (lock === 'snapshot-delete' && Object.values(snapshots).some(({snapstate}) => snapstate === 'delete'))
         return false
-      // so is a rollback: half of the volumes may be old, half new
+      // An interrupted rollback also keeps its lock, because only some volumes may have been rolled back.
       if (
         lock === 'rollback' &&
         tasks.some(({id, status, type}) => id === String(vmid) && /rollback$/.test(type) && status !== 'OK')

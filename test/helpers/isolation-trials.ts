@@ -10,7 +10,7 @@ const ORIGINAL = 105
 type Options = Readonly<Record<string, string>>
 
 const some = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> => fc.option(value, {nil: undefined})
-/** What makes a test impossible. */
+/** Generates a value only rarely. Used for options that make a restore test impossible. */
 const rare = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.oneof({weight: 9, arbitrary: fc.constant(undefined)}, {weight: 1, arbitrary: value})
 const bridge = fc.constantFrom('vmbr0', 'vmbr1', 'vnet7')
@@ -70,7 +70,7 @@ export const guests: fc.Arbitrary<{readonly type: GuestType; readonly saved: Opt
   container.map((saved) => ({type: 'lxc' as const, saved})),
 )
 
-/** What becomes of a test guest, whether the server does what it is asked for or not. */
+/** Simulates restoring a test guest on a server that either applies or ignores the requested options. */
 export function isolationTrial(type: GuestType, saved: Options, isObedient: boolean) {
   const text = Object.entries(saved)
     .map(([key, value]) => `${key}: ${value}\n`)
@@ -91,7 +91,7 @@ export function isolationTrial(type: GuestType, saved: Options, isObedient: bool
   return {starts: connections(type, VMID, config).length === 0, config}
 }
 
-/** As Proxmox VE does it (docs/proxmox/backups.md): what the request does not name comes from the backup. */
+/** Like Proxmox VE (docs/proxmox/backups.md), takes options that the request omits from the backup. */
 function restore(type: GuestType, saved: Options, request: Readonly<Record<string, unknown>>): Options {
   const own = (value: string): string =>
     value.replaceAll(`-${ORIGINAL}-`, `-${VMID}-`).replace(`:${ORIGINAL}/`, `:${VMID}/`)
@@ -106,7 +106,7 @@ function restore(type: GuestType, saved: Options, request: Readonly<Record<strin
   return {...Object.fromEntries(kept.map(([key, value]) => [key, own(value)])), ...Object.fromEntries(asked)}
 }
 
-/** Written without a look at the product: what must never be in a test guest that starts. */
+/** Returns the options that a started test guest must never have. Written independently of the implementation. */
 export function dangers(config: Options): string[] {
   return Object.entries(config).flatMap(([key, value]) =>
     (key.startsWith('net') && !/^net\d+$/.test(key)) ||

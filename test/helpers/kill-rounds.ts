@@ -19,10 +19,10 @@ const NAME = 'killed'
 const WRITERS = 4
 const LONGEST_MS = 150
 
-/** What a writer knows of a record: what was acknowledged last, and what it had asked for when connection lost. */
+/** A writer's view of a record: the last acknowledged value, and the value in flight when the connection broke. */
 interface Known {
   acknowledged: string | undefined
-  /** Present while nobody knows whether it was done. */
+  /** Set while the outcome of the write is unknown. */
   requested?: string | undefined
 }
 
@@ -89,7 +89,7 @@ async function start(stateDir: string): Promise<{options: SimulatorClientOptions
 async function write(options: SimulatorClientOptions, load: Load, round: number, writer: number): Promise<void> {
   const ask = (method: string, target: string, params?: Record<string, string>): Promise<SimulatorReply | undefined> =>
     request(options, method, target, params).catch(() => undefined)
-  /** One change of a record; whether to go on. */
+  /** Changes a record once, and returns whether to continue. */
   const change = async (known: Known, value: string, asking: Promise<SimulatorReply | undefined>): Promise<boolean> => {
     known.requested = value
     const reply = await asking
@@ -123,14 +123,14 @@ async function write(options: SimulatorClientOptions, load: Load, round: number,
   }
 }
 
-/** What was acknowledged and is not there any more. */
+/** Returns the acknowledged writes that were lost. */
 async function lost(options: SimulatorClientOptions, load: Load): Promise<string[]> {
   const get = async (target: string): Promise<SimulatorReply> => request(options, 'GET', target)
   const missing: string[] = []
   const compare = (what: string, known: Known, found: string | undefined): void => {
     const possible = 'requested' in known ? [known.acknowledged, known.requested] : [known.acknowledged]
     if (!possible.includes(found)) missing.push(`${what} is ${found}, not ${possible.join(' or ')}`)
-    // from now on what is there is certain
+    // The value that was read is now the known state.
     known.acknowledged = found
     delete known.requested
   }
@@ -154,7 +154,7 @@ async function lost(options: SimulatorClientOptions, load: Load): Promise<string
   return missing
 }
 
-/** What is wrong with the state on disk, once it is taken up again. */
+/** Reloads the state from disk, and returns its violations. */
 function stateOf(stateDir: string): string[] {
   const copy = mkdtempSync(path.join(tmpdir(), 'homelab-state-'))
   try {

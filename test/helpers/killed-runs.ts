@@ -82,7 +82,7 @@ class KilledRuns {
     return {exitCode, text}
   }
 
-  /** Runs a command until nothing is locked any more by what the killed process has started. */
+  /** Repeats a command until the children of the killed process have released their locks. */
   async finish(argv: readonly string[]): Promise<Ended> {
     for (let attempt = 1; ; attempt++) {
       const ended = await this.run(argv)
@@ -90,7 +90,7 @@ class KilledRuns {
     }
   }
 
-  /** What is wrong now. */
+  /** Returns the current violations. */
   problems(): readonly string[] {
     const guests = [...this.cluster.simulator.world.store.of('guests').values()]
     const letters = this.letters(this.project)
@@ -105,8 +105,8 @@ class KilledRuns {
 }
 
 /**
- * Kills backups and restores in place at random moments. Afterwards, `resume` or the same command completes them.
- * @returns what is wrong then
+ * Kills backups and in-place restores at random moments, then completes them with `resume` or the same command.
+ * @returns the violations
  */
 export async function killedRuns({
   rounds,

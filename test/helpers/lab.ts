@@ -14,12 +14,12 @@ export function lab(size: number, change: (guest: FixtureGuest, index: number) =
   return {...demo, pools: [], guests}
 }
 
-/** Counts how many requests are under way at once at each node: by the node they are about, whoever passes them on. */
+/** Counts concurrent requests per target node, regardless of which node proxies them. */
 export class RequestCounter {
   readonly most = new Map<string, number>()
   readonly #now = new Map<string, number>()
 
-  /** Makes the request take a little, so that those that may be sent at once are. */
+  /** Delays the request briefly, so that concurrent requests overlap. */
   watch({path}: SentRequest, hold: (() => Promise<void>) | undefined = undefined): Interruption {
     const node = /^\/nodes\/([^/]+)/.exec(path)?.[1] ?? 'the cluster'
     const now = (this.#now.get(node) ?? 0) + 1

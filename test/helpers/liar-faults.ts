@@ -7,7 +7,7 @@ import {diskIn, filesOf, type LiarPart, type LiarService} from './liar-services.
 export interface FaultPlace {
   readonly die: Dice
   readonly service: LiarService
-  /** The part that is hit. */
+  /** The affected component. */
   readonly part: LiarPart
   readonly backend: string
   /** Folder with all backups. */
@@ -22,19 +22,19 @@ export interface LiarFault {
   readonly losesFiles?: true
   /** Breaks something before the backup. */
   before?(place: FaultPlace): void
-  /** Programs that take the place of the real ones during the backup: scripts in which `$real` is the real one. */
+  /** Scripts that replace programs during the backup. `$real` is the original program. */
   programs?(place: FaultPlace): Readonly<Record<string, string>>
   /** Breaks something after the backup. */
   after?(place: FaultPlace): void
-  /** Puts right what would also hit other services. */
+  /** Undoes damage that would also affect other services. */
   repair?(place: FaultPlace): void
-  /** One of these words is in a message about it. */
+  /** An alert about the fault must contain one of these words. */
   names(place: FaultPlace): readonly string[]
 }
 
 const share = (die: Dice): number => 512 * die.between(0, 8)
 
-/** A program that ends early, and says that it succeeded. */
+/** A program that truncates its output but reports success. */
 const endsEarly = (die: Dice): string => `"$real" "$@" | head -c ${share(die)}; exit 0`
 
 const archives = ({root, service}: FaultPlace): string[] =>

@@ -97,7 +97,7 @@ const FAULTS: readonly GuestFault[] = [
   },
 ]
 
-/** As `liarTrials`, for guests: a backup has to have all their disks and mount points, except for those that are said to be left out. */
+/** Like `liarTrials`, for guests. A backup must contain every disk and mount point that is not reported as excluded. */
 export async function liarGuests(seed: number, guests: number, withFaults: boolean): Promise<LiarReport> {
   const die = dice(seed)
   const cluster = await startCluster({fixture: lab(guests, (guest) => randomGuest(die, {...guest, node: 'pve1'}))})

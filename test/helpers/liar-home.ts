@@ -40,7 +40,7 @@ type Named = Pick<LiarService, 'name'>
 export class LiarHome {
   readonly folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-liar-')))
   readonly #ssh = fakeSsh()
-  /** What was there to back up, by service and second. */
+  /** The source contents, by service and second. */
   readonly #truth = new Map<string, Contents>()
   #autopilot: Autopilot | undefined
   #database: Database | undefined
@@ -114,12 +114,12 @@ export class LiarHome {
     })
   }
 
-  /** As a new process sees it. */
+  /** A new instance, as a new process would create it. */
   private get autopilot(): Autopilot {
     return this.#autopilot!.fresh()
   }
 
-  /** Remembers what there is to back up today. */
+  /** Records today's source contents. */
   remember(service: LiarService): void {
     this.#truth.set(`${service.name} ${secondOf(this.now)}`, contentsOf(service))
   }
@@ -181,7 +181,7 @@ export class LiarHome {
     return listed.unwrapOr([]).filter(({state}) => state === 'verified')
   }
 
-  /** Restores each verified backup, and returns how it differs from the files that were there at its time. */
+  /** Restores each verified backup, and returns how it differs from the source files when it was made. */
   async lies(service: LiarService, backups?: readonly Backup[]): Promise<string[]> {
     const wrong: string[] = []
     for (const backup of backups ?? (await this.good(service))) {

@@ -6,13 +6,13 @@ import {gunzipSync} from 'node:zlib'
 import {METADATA_FOLDER} from '../../src/autopilot/catalog/metadata.js'
 import type {Dice} from './random-clusters.js'
 
-/** Something with data of its own that a service consists of. */
+/** A component of a service, with its own data. */
 export interface LiarPart {
   readonly kind: 'database' | 'dump' | 'file' | 'folder'
   readonly path: string
 }
 
-/** A random service with its files, and what the autopilot file says about it. */
+/** A random service with its files and its entry in the config file. */
 export interface LiarService {
   readonly name: string
   readonly parts: readonly LiarPart[]
@@ -67,7 +67,7 @@ function projectOf(name: string, paths: readonly string[]): string {
   return JSON.stringify({name, services: {app: {image: 'app', volumes: mounts}}, volumes: named})
 }
 
-/** What `docker` answers about these projects. $data: the folder of all services */
+/** A fake `docker` for these projects. $data is the folder of all services. */
 export const DOCKER = `case "$*" in
   'compose version' | ps* | 'network ls'*) ;;
   compose*config) for word; do case $word in --project-directory=*) cat "\${word#*=}/compose.yml" ;; esac; done ;;
@@ -115,7 +115,7 @@ function backdate(file: string): void {
   fs.utimesSync(file, yesterday, yesterday)
 }
 
-/** Where another disk is mounted inside of some parts. */
+/** The mount point of a second disk inside some components. */
 export const diskIn = ({path: folder}: LiarPart): string => path.join(folder, 'disk')
 
 function addFile(die: Dice, {path: folder}: LiarPart): void {
@@ -130,7 +130,7 @@ function addRows(die: Dice, {path: file}: LiarPart, count: number): void {
   execFileSync('sqlite3', [file], {input: sql})
 }
 
-/** What may happen on any day: a log grows, files are added and changed, and the user deletes one. */
+/** Simulates a normal day: a log grows, files are added and changed, and the user deletes one. */
 export function liveOn(die: Dice, {parts}: LiarService): void {
   for (const part of parts) {
     if (part.kind === 'file') fs.appendFileSync(part.path, noise(die, 0, 20))
@@ -159,7 +159,7 @@ export function filesOf(folder: string): string[] {
     .map((entry) => path.join(entry.parentPath, entry.name))
 }
 
-/** Reads what a service consists of; databases and dumps by what they say. */
+/** Reads the files of a service. Databases and dumps are read by their logical contents. */
 export function contentsOf({parts}: LiarService): Contents {
   const dumps = new Map(parts.flatMap((part) => (part.kind === 'dump' ? [[part.path, sourceOf(part)]] : [])))
   const files = [...new Set([...parts.flatMap((part) => filesOf(part.path)), ...dumps.keys()])]

@@ -12,17 +12,20 @@ const HOUR_MS = 3_600_000
 const SERVICES = 10
 const KEEP_LAST = 3
 
-/** What came out of the trials: a line for each time that the autopilot was wrong. */
+/** The trial results, with one line for each wrong verdict of the autopilot. */
 export interface LiarReport {
-  /** Backups that count as good, and do not have what was there. */
+  /** Backups that are reported as good but differ from the source. */
   readonly differences: string[]
-  /** Faults that no message names. */
+  /** Faults that no alert mentions. */
   readonly silent: string[]
-  /** Complaints about services for which nothing was wrong. */
+  /** Alerts about healthy services. */
   readonly falseAlarms: string[]
 }
 
-/** Backs up random services for some days, lets one thing go wrong for each of them, and compares what the autopilot says with what it has. */
+/**
+ * Backs up random services for several days, injects one fault into each, and compares the reported status with the
+ * stored data.
+ */
 export async function liarTrials({
   backend,
   seed,
@@ -81,8 +84,8 @@ async function liveWell(
 }
 
 /**
- * Backs up services at random times by random rules of retention, sometimes with a program that fails, and returns what is not as
- * it should be: after each deletion, all backups that the rules keep can be restored.
+ * Backs up services at random times with random retention rules and occasional failures. After each prune, every backup
+ * that the rules keep must be restorable. Returns the violations.
  */
 export async function retentionTrials(seed: number, services: number, backend: string): Promise<string[]> {
   const die = dice(seed)

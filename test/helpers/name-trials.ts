@@ -27,7 +27,7 @@ const STORAGE = 'local-lvm'
 /** A guest of the demo cluster whose backup is restored. */
 const SAVED = {vmid: 103, node: 'pve2'}
 const OPTIONS = {deadline: Infinity, pollIntervalMs: 5}
-/** The time of clients, whose waits are twenty times as short. */
+/** The clients' clock, which makes waits 20 times shorter. */
 const CLOCK: Clock = {
   now: () => Date.now() * 20,
   sleep: (milliseconds, signal) => systemClock.sleep(milliseconds / 20, signal),
@@ -36,7 +36,7 @@ const LAYERS = {requested: {storage: STORAGE}, nodeDefaults: {}, defaults: {}}
 
 type Ended = ResultAsync<object, Failure>
 
-/** What a client does; `names` are all that it may touch. */
+/** A client command. It may only change the guests in `names`. */
 interface Command {
   readonly text: string
   readonly names: readonly string[]
@@ -164,14 +164,14 @@ function commandFrom(die: Dice, existing: readonly GuestRecord[]): Command {
   return die.pick(kinds)()
 }
 
-/** What a guest is, for somebody who has not asked for a change of it. */
+/** The state of a guest that must not change unless a command names it. */
 const stateOf = ({config, node, type}: GuestRecord): string => JSON.stringify([type, node, config])
 const nameOf = ({config}: GuestRecord): string => String(config['name'] ?? config['hostname'])
 
 /**
- * Clients create, delete, rename, convert and restore guests of three names in a random order, at the same time or one
- * after the other, while the list of the cluster is out of date.
- * @returns what went wrong: names that two guests have, guests that nobody named and that changed all the same
+ * Clients create, delete, rename, convert and restore guests with three names, in random order and sometimes
+ * concurrently, while the cluster's guest list is stale.
+ * @returns the violations: duplicate names, and changes to guests that no command named
  */
 async function nameTrial(
   {simulator}: TestCluster,
@@ -191,7 +191,7 @@ async function nameTrial(
 
     const existing = guests().filter((guest) => NAMES.some((name) => name === nameOf(guest)))
     const first = commandFrom(die, existing)
-    // A retry, or somebody else.
+    // The second command is a retry or comes from another client.
     const commands = die.chance(0.4) ? [first, die.chance(0.6) ? first : commandFrom(die, existing)] : [first]
     const before = new Map(guests().map((guest) => [guest.vmid, {name: nameOf(guest), state: stateOf(guest)}]))
     const ends = await Promise.all(
@@ -218,7 +218,8 @@ async function nameTrial(
     }
 
     const names = guests().map(nameOf)
-    for (const name of NAMES) if (names.filter((other) => other === name).length > 1) wrongs.push(`two guests are ${name}`)
+    for (const name of NAMES)
+      if (names.filter((other) => other === name).length > 1) wrongs.push(`two guests are ${name}`)
     if (ends.includes('ambiguous-name') || ends.includes('unexpected'))
       wrongs.push('a command does not know what to do')
     if (wrongs.length > 0) return [`seed ${seed}: ${wrongs.join(', ')} after:`, ...history]
@@ -228,8 +229,8 @@ async function nameTrial(
 }
 
 /**
- * Trials with the seeds from `seed` on.
- * @returns what was wrong in the first ones that failed, and how often each command ended in which way
+ * Runs trials with consecutive seeds, starting at `seed`.
+ * @returns the violations of the first failed trials, and the outcome counts of each command
  */
 export async function nameTrials(
   rounds: number,

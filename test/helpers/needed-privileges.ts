@@ -10,13 +10,13 @@ export type Grant = string
 
 export interface Observed {
   readonly outcome: Performance
-  /** What the server asked for. */
+  /** The privileges that the server checked. */
   readonly checked: readonly Grant[]
-  /** The smallest set of grants with which the command does the same; undefined where that is never the same. */
+  /** Returns the smallest set of grants that gives the same effect, or undefined if the command is not repeatable. */
   needed(): Promise<readonly Grant[] | undefined>
 }
 
-/** Finds out which privileges a command cannot do without: it runs again and again with fewer. */
+/** Finds the privileges that a command needs by rerunning it with fewer and fewer. */
 export class NeededPrivileges {
   readonly #checked = new Set<Grant>()
   #allowed: ReadonlySet<Grant> | undefined
@@ -60,7 +60,7 @@ export class NeededPrivileges {
           this.#allowed = undefined
           return performance
         }
-        // Not quite the same as the first time: what was running has begun anew.
+        // The result can differ from the first run, because running guests have restarted.
         const whole = await again()
         const isRepeatable = whole.changes.length > 0 === outcome.changes.length > 0
         const needed = isRepeatable
@@ -76,7 +76,7 @@ export class NeededPrivileges {
     checked: readonly Grant[],
     isEnough: (grants: ReadonlySet<Grant>) => Promise<boolean>,
   ): Promise<readonly Grant[] | undefined> {
-    /** With fewer privileges the server may ask for others: adds them until they are enough. */
+    /** With fewer privileges the server may check different ones. Adds those until the command succeeds. */
     const extended = async (
       grants: readonly Grant[],
       isWanted: (grant: Grant) => boolean,
@@ -95,7 +95,9 @@ export class NeededPrivileges {
     if (needed === undefined) return undefined
     const tried = new Set<Grant>()
     for (;;) {
-      const [grant] = needed.filter((candidate: Grant) => !tried.has(candidate)).toSorted((a, b) => powerOf(b) - powerOf(a))
+      const [grant] = needed
+        .filter((candidate: Grant) => !tried.has(candidate))
+        .toSorted((a, b) => powerOf(b) - powerOf(a))
       if (grant === undefined) return needed.toSorted()
       tried.add(grant)
       const others: readonly Grant[] = needed.filter((other) => other !== grant)
@@ -104,7 +106,7 @@ export class NeededPrivileges {
     }
   }
 
-  /** A state in which tasks run cannot be restored; those of consoles go on. */
+  /** Waits for tasks, because a state with running tasks cannot be restored. Console tasks keep running. */
   async #tasksEnd(): Promise<void> {
     const {simulator} = this.cluster
     for (let turn = 0; turn < 100 && simulator.world.tasks['running'].size > 0; turn++) {
@@ -114,7 +116,7 @@ export class NeededPrivileges {
   }
 }
 
-/** What counts is what was changed; where nothing was, what was printed, without figures that change by themselves. */
+/** The effect of a command: its changes or, if there are none, its output without volatile numbers. */
 const effectOf = ({changes, exitCode, stdout}: Performance): string =>
   JSON.stringify([
     exitCode,
@@ -130,7 +132,7 @@ function powerOf(grant: Grant): number {
   return grant.endsWith('Audit') ? 0 : 1
 }
 
-/** The state of a cluster in which no task runs; call the result to go back to it. */
+/** Saves the state of an idle cluster, and returns a function that restores it. */
 export function keepState({simulator: {world}}: TestCluster): () => void {
   const copy = (value: unknown): unknown => (Array.isArray(value) ? [...(value as unknown[])] : value)
   const kept = Object.entries(world.store['snapshot']()).map(

@@ -19,7 +19,8 @@ exec sh -c "$(printf '%s\\n' "$word" | sed "s,/proc/sys/kernel/random,$NODE,g; s
   'dpkg-query': `test ! -e "$NODE/half" -o -e "$NODE/installed" || echo 'iF  pve-manager 8.4.1'\n`,
   'apt-config': '',
   'ha-manager': `test ! -e "$NODE/no-ha" || exit 1\n${HA_MANAGER}`,
-  // `refused` is what it prints of its sources, `broken` why a package cannot be installed, `repaired` that there is a new one.
+  // Control files: `refused` has repository errors, `broken` an installation error, and `repaired` marks a fixed
+  // package.
   'apt-get': `case "$*" in
   *" update")
     test ! -e "$NODE/refused" || { cat "$NODE/refused"; exit 100; }
@@ -49,7 +50,7 @@ export class NodeLab {
 
   private constructor(readonly cluster: TestCluster) {
     fs.mkdirSync(path.join(this.#folder, 'bin'))
-    // ssh gets no variables of others.
+    // ssh does not inherit these variables.
     const variables = `export FOLDER=${this.#folder} HA_REQUESTS=${cluster.env['HA_REQUESTS']}`
     for (const [name, text] of Object.entries(PROGRAMS))
       fs.writeFileSync(path.join(this.#folder, 'bin', name), `#!/bin/sh\n${variables}\n${text}`, {mode: 0o755})
@@ -96,7 +97,7 @@ export class NodeLab {
     return {exitCode, result: JSON.parse(stdout)}
   }
 
-  /** Writes a file that the programs of a node look at. */
+  /** Writes a control file for the fake programs of a node. */
   put(node: string, name: 'broken' | 'installed' | 'no-ha' | 'refused' | 'repaired', text = ''): void {
     fs.writeFileSync(this.#file(node, name), text)
   }
@@ -143,7 +144,7 @@ export class NodeLab {
     }
   }
 
-  /** The HA manager works in real time: nothing waits less than one of its rounds. */
+  /** The HA manager runs in real time, so every wait lasts at least one of its rounds. */
   async #haRound(): Promise<void> {
     const {store} = this.cluster.simulator.world
     const manager = () => store.of('haManager').get('manager')

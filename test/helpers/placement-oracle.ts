@@ -3,7 +3,7 @@ import type {World} from '../../src/simulator/kernel/world.js'
 
 const MIB = 1024 ** 2
 
-/** What may be against a guest on a node. */
+/** A reason why a guest cannot run on a node. */
 export type Obstacle =
   | 'affinity'
   | 'bridge'
@@ -28,8 +28,8 @@ export interface OracleWish {
 }
 
 /**
- * A judge of where guests may be, who looks at the state of a simulated cluster and shares no code with the planner.
- * `hard` is what Proxmox VE or the promise of the command would break; `fair` besides what may be called a reason.
+ * Decides from the simulator's state where guests may run, and shares no code with the planner. `hard` obstacles would
+ * violate Proxmox VE's rules or the command's guarantees. `fair` also has the acceptable reasons to reject a node.
  */
 export class Oracle {
   constructor(readonly world: World) {}
@@ -66,14 +66,14 @@ export class Oracle {
     return Number(config['memory'] ?? 512) * MIB
   }
 
-  /** Configured memory of what runs there, without a guest. */
+  /** Returns the configured memory of the guests that run on a node, optionally excluding one. */
   promised(node: string, without?: number): number {
     return this.guests()
       .filter((guest) => guest.node === node && guest.run !== undefined && guest.vmid !== without)
       .reduce((sum, guest) => sum + this.memoryOf(guest), 0)
   }
 
-  /** All that is against it, hard and fair. Memory counts for what runs, or is said to be going to. */
+  /** Returns the hard and fair obstacles. Memory counts for guests that run or are about to start. */
   obstacles(
     guest: GuestRecord,
     to: string,
@@ -96,7 +96,7 @@ export class Oracle {
     const needed = this.memoryOf(guest)
     const load = this.promised(to, guest.vmid)
     if (live && to !== guest.node && load + needed > ceiling * this.total(to)) hard.add('memory')
-    // What it uses is its own, what its guests use at most all they are promised, or half of the node.
+    // Upper bound for the node's usage: its own memory plus its guests' configured memory, or half of the node.
     if (load + this.base(to) + needed + this.total(to) * 0.02 > ceiling * this.total(to)) fair.add('memory')
     return {hard, fair: new Set([...hard, ...fair])}
   }
@@ -126,7 +126,7 @@ export class Oracle {
       }
     }
 
-    // A container is stopped to be moved; of what snapshots hold, only ZFS can send it.
+    // A container is stopped for migration, and only ZFS can transfer its snapshots.
     for (const {config} of snapshots)
       for (const {key, storage} of this.disks(config, guest.type)) {
         if (key.startsWith('unused') || this.isShared(storage)) continue
@@ -180,10 +180,12 @@ export class Oracle {
         continue
       }
 
-      const others = members.filter((member) => member !== sid).map((member) => this.guest(Number(member.split(':')[1]))?.node)
+      const others = members
+        .filter((member) => member !== sid)
+        .map((member) => this.guest(Number(member.split(':')[1]))?.node)
       if (rule['affinity'] === 'negative' && others.includes(to)) hard.add('affinity')
       if (rule['affinity'] === 'positive' && !others.includes(to)) fair.add('affinity')
-      // What moves along may not get there.
+      // The guests that must move with this one may hit any obstacle.
       if (rule['affinity'] === 'positive') for (const obstacle of ALL) fair.add(obstacle)
     }
   }
@@ -200,7 +202,7 @@ export class Oracle {
     if (strict && !nodes.has(to)) hard.add('ha')
     const own = nodes.get(to) ?? -1
     const better = [...nodes].some(([node, priority]) => priority > own && this.isUp(node) && !this.inMaintenance(node))
-    // There it would not stay.
+    // HA failback would move the guest away again.
     if (better && failback) hard.add('ha')
     if (better) fair.add('ha')
   }
@@ -242,7 +244,7 @@ const ALL: readonly Obstacle[] = [
   'storage',
 ]
 
-/** What a reason says, as the oracle calls it; undefined if unknown. */
+/** Maps a rejection reason to the oracle's obstacles. Returns undefined for an unknown reason. */
 export function meaningOf(reason: string): readonly Obstacle[] | undefined {
   const found = WORDS.find(([pattern]) => pattern.test(reason))
   return found?.[1]

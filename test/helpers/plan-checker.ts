@@ -3,7 +3,7 @@ import type {PlannedMove} from '../../src/domain/migration/plan.js'
 import type {PlacementFacts, PlacementGuest} from '../../src/domain/placement/facts.js'
 import type {Dice} from './random-clusters.js'
 
-/** Written apart from the planner: it knows the rules, not how plans are found. */
+/** Checks plans against the placement rules, independently of the planner. */
 
 const runs = (guest: PlacementGuest): boolean => !guest.template && guest.status !== 'stopped'
 export const memoryOf = (guest: PlacementGuest): number => (runs(guest) ? (guest.memoryBytes ?? 0) : 0)
@@ -31,7 +31,7 @@ export function mayLeave(guest: PlacementGuest, facts: PlacementFacts, policy: P
   )
 }
 
-/** What makes a guest impossible on another node, apart from the other guests. */
+/** Returns why a guest cannot run on another node, ignoring other guests. */
 export function staticFaults(
   guest: PlacementGuest,
   to: string,
@@ -80,7 +80,7 @@ function loads(facts: PlacementFacts, where: (guest: PlacementGuest) => readonly
   return now
 }
 
-/** What of the rules about guests among each other is broken, while guests are at the given places: at two of them while they move. */
+/** Returns the violated rules between guests for a placement. A migrating guest counts on both nodes. */
 export function crowdFaults(
   facts: PlacementFacts,
   policy: PlacementPolicy,
@@ -115,13 +115,14 @@ export function tiedTo(vmid: number, facts: PlacementFacts): PlacementGuest[] {
   const tied = [vmid]
   for (const tiedGuest of tied) {
     for (const {affinity, vmids} of facts.rules.resourceAffinities)
-      if (affinity === 'positive' && vmids.has(tiedGuest)) tied.push(...[...vmids].filter((other) => !tied.includes(other)))
+      if (affinity === 'positive' && vmids.has(tiedGuest))
+        tied.push(...[...vmids].filter((other) => !tied.includes(other)))
   }
 
   return facts.guests.filter((guest) => tied.includes(guest.vmid))
 }
 
-/** Whether guests that belong together are, for given final places: who moves goes to where those are who stay, and all movers to one node. */
+/** Checks positive affinity in the final placement: moved guests must join those that stay, and share one node. */
 export function tieFaults(facts: PlacementFacts, moved: ReadonlyMap<number, string>): string[] {
   return [...moved].flatMap(([vmid, to]) => {
     const others = tiedTo(vmid, facts).filter((guest) => guest.vmid !== vmid)
@@ -132,7 +133,9 @@ export function tieFaults(facts: PlacementFacts, moved: ReadonlyMap<number, stri
   })
 }
 
-/** Lets a plan happen, with moves side by side in a random order that `after` allows, and looks at every moment for a rule that is broken. */
+/**
+ * Executes a plan with concurrent moves in a random order that respects `after`, and checks the rules at every step.
+ */
 export function playMoves(
   facts: PlacementFacts,
   policy: PlacementPolicy,
@@ -144,7 +147,10 @@ export function playMoves(
   const at = new Map(facts.guests.map((guest) => [guest.vmid, [guest.node]]))
   const where = (guest: PlacementGuest): readonly string[] => at.get(guest.vmid) ?? []
   const room = new Map(
-    facts.storages.map((storage) => [`${storage.node}/${storage.storage}`, (storage.totalBytes ?? Infinity) - (storage.usedBytes ?? 0)]),
+    facts.storages.map((storage) => [
+      `${storage.node}/${storage.storage}`,
+      (storage.totalBytes ?? Infinity) - (storage.usedBytes ?? 0),
+    ]),
   )
   const before = loads(facts, ({node}) => [node])
   const waiting = groups(moves)
@@ -190,7 +196,7 @@ function groups(moves: readonly PlannedMove[]): PlannedMove[][] {
   })
 }
 
-/** The most tied groups that can leave, found by trying every combination of nodes; for small clusters. */
+/** Returns the maximum number of affinity groups that can leave, by exhaustive search. For small clusters only. */
 export function mostThatLeave(
   facts: PlacementFacts,
   policy: PlacementPolicy,
@@ -248,7 +254,7 @@ export function mostThatLeave(
       for (const target of targets) {
         if (unit.some((guest) => staticFaults(guest, target, facts, policy).length > 0)) continue
         for (const {vmid} of unit) moved.set(vmid, target)
-        // Targets only gain: what is impossible now stays so.
+        // Target nodes only gain load, so an impossible placement stays impossible.
         if (isPossible()) tryFrom(index + 1, placed + 1)
         for (const {vmid} of unit) moved.delete(vmid)
       }

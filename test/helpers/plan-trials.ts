@@ -6,13 +6,13 @@ import type {PlacementFacts} from '../../src/domain/placement/facts.js'
 import {mayLeave, mostThatLeave, playMoves, staticFaults, tiedTo, tieFaults} from './plan-checker.js'
 import {dice, randomCluster, type Dice} from './random-clusters.js'
 
-/** Less than usual: what takes the whole of it must be seen, not waited for. */
+/** Lower than the default, so that searches that exhaust the budget finish quickly. */
 const BUDGET = 200_000
 
-/** What a search may cost at most: the budget, what both greedy rounds and the last look at scores ask. */
+/** The maximum cost of a search: the budget, both greedy rounds and the final scoring. */
 const mostSteps = (nodes: number, guests: number): number => BUDGET + 8 * nodes * guests * (guests + 4)
 
-/** Empties nodes of the cluster of that seed, brings the guests home again, evens out; every fault found. */
+/** Drains nodes of a random cluster, returns the guests and rebalances. Returns all violations. */
 export function tryPlans(seed: number): string[] {
   const small = seed % 2 === 0
   const {facts, leaving, memoryCeiling} = randomCluster(seed, small)
@@ -121,7 +121,7 @@ function afterMoves(facts: PlacementFacts, plan: MovePlan): PlacementFacts {
   }
 }
 
-/** Going home breaks no rule on the way, and nobody is forgotten. */
+/** Checks that returning the guests breaks no rule and omits no guest. */
 function returnFaults(
   facts: PlacementFacts,
   policy: PlacementPolicy,
@@ -135,7 +135,8 @@ function returnFaults(
   const faults = playMoves(now, policy, back.moves, parallel, dice(seed + 2))
   for (const {to, vmid} of back.moves) {
     const guest = now.guests.find((candidate) => candidate.vmid === vmid)!
-    if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to) faults.push(`${vmid} goes to ${to} instead of home`)
+    if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to)
+      faults.push(`${vmid} goes to ${to} instead of home`)
     faults.push(...staticFaults(guest, to, now, policy).map((fault) => `back: ${vmid}: ${fault}`))
   }
 
@@ -151,7 +152,7 @@ function returnFaults(
   return faults
 }
 
-/** Guests that are said to belong anywhere: nodes gain and lose at the same time, and the order counts. */
+/** Assigns random home nodes, so that nodes gain and lose guests at once and the order of moves matters. */
 function shuffleFaults(facts: PlacementFacts, policy: PlacementPolicy, die: Dice): string[] {
   const origins = facts.guests
     .filter(() => die.chance(0.3))

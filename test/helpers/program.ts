@@ -4,13 +4,13 @@ import {fileURLToPath} from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-/** The program in one file (`npm run test:standalone`). It can be started as Node is, with the path of its script inside. */
+/** The standalone binary (`npm run test:standalone`). Like Node, it accepts the path of its embedded script. */
 const STANDALONE = process.env['STANDALONE']
 
-/** What runs the program in a process of its own. */
+/** The executable that runs the program in a child process. */
 export const RUNTIME = STANDALONE ?? process.execPath
 
-/** The first argument of `RUNTIME`: the built program, which starts twenty times as fast, unless a source has changed since. */
+/** The first argument of `RUNTIME`. Uses the build, which starts 20 times faster, unless a source file is newer. */
 export const PROGRAM = STANDALONE
   ? '/$bunfs/root/bin/run.js'
   : path.join(ROOT, isBuilt() ? 'bin/run.js' : 'bin/dev.mjs')
@@ -18,7 +18,7 @@ export const PROGRAM = STANDALONE
 /** The program as a file that a shell can start. */
 export const EXECUTABLE = STANDALONE ?? PROGRAM
 
-/** What runs the program in a line of a shell, quoted or not. */
+/** The shell command that runs the program. */
 export const HOMELAB = [RUNTIME, PROGRAM].map((word) => `"${word.replaceAll('$', String.raw`\$`)}"`).join(' ')
 
 function isBuilt(): boolean {

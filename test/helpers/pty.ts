@@ -38,7 +38,7 @@ export class PtySession {
     this.#child.stdin?.write(keys)
   }
 
-  /** Resolves once this is shown after what was last looked for, with what came before it; rejects when the command ends first. */
+  /** Waits for text after the previous match, and returns the output before it. Rejects if the command exits first. */
   sees(text: RegExp | string): Promise<string> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
@@ -57,7 +57,7 @@ export class PtySession {
     })
   }
 
-  /** What a person sees now, without colours, and whether there are any. */
+  /** Returns the visible screen as plain text, and whether it has colors. */
   async screen(): Promise<{readonly text: string; readonly isColored: boolean}> {
     // Its only entry is CommonJS, which loaders see in different ways.
     const {Terminal} = createRequire(import.meta.url)('@xterm/headless') as typeof Xterm
@@ -80,7 +80,7 @@ export class PtySession {
     }
   }
 
-  /** Nothing remains of it. */
+  /** Ends the session and cleans up. */
   async end(): Promise<void> {
     this.#child.stdin?.destroy()
     this.#child.kill('SIGKILL')

@@ -14,7 +14,7 @@ const PUZZLE_CEILING = 0.9
 export interface Dice {
   /** 0 <= x < 1 */
   next(): number
-  /** Of both ends one may come up. */
+  /** Both bounds are inclusive. */
   between(least: number, most: number): number
   chance(probability: number): boolean
   pick<T>(list: readonly T[]): T
@@ -41,7 +41,7 @@ export function dice(seed: number): Dice {
 export interface RandomCluster {
   readonly facts: PlacementFacts
   readonly leaving: readonly string[]
-  /** The only one the cluster is made for. */
+  /** The only memory ceiling for which this cluster is valid. */
   readonly memoryCeiling?: number
 }
 
@@ -57,7 +57,10 @@ export function randomCluster(seed: number, small: boolean): RandomCluster {
   const guests = Array.from({length: count}, (_, index) => randomGuest(die, 100 + index, names, small, strict))
   const fill = die.pick([0.3, 0.5, 0.7, 0.85, 0.95])
   const configured = (node: string) =>
-    guests.reduce((sum, guest) => sum + (guest.node === node && guest.status !== 'stopped' ? (guest.memoryBytes ?? 0) : 0), 0)
+    guests.reduce(
+      (sum, guest) => sum + (guest.node === node && guest.status !== 'stopped' ? (guest.memoryBytes ?? 0) : 0),
+      0,
+    )
   const all = guests.reduce((sum, guest) => sum + (guest.status === 'stopped' ? 0 : (guest.memoryBytes ?? 0)), 0)
   const nodes = names.map((node): PlacementNode => {
     const status = die.chance(0.03) ? 'offline' : die.chance(0.02) ? 'unknown' : 'online'
@@ -81,7 +84,7 @@ export function randomCluster(seed: number, small: boolean): RandomCluster {
   return {facts: {nodes, guests, storages, rules: randomRules(die, guests, names)}, leaving: [...new Set(leaving)]}
 }
 
-/** All guests on one node, and the others just large enough for one way to share them out: every bit of memory is taken then. */
+/** Puts all guests on one node, and sizes the other nodes so that the guests fit exactly. */
 function puzzle(die: Dice): RandomCluster {
   const others = Array.from({length: die.between(2, 3)}, (_, index) => `n${index + 2}`)
   const guests = Array.from({length: 6}, (_, index): PlacementGuest => ({
@@ -205,7 +208,7 @@ function randomRules(die: Dice, guests: readonly PlacementGuest[], names: readon
   const resourceAffinities = Array.from({length: die.between(0, 4)}, (_, index): ResourceAffinity => {
     const vmids = some()
     const together = die.chance(0.4)
-    // Most of what belongs together is together.
+    // Most guests with positive affinity start on the same node.
     if (together && die.chance(0.6)) {
       const [first] = vmids
       const home = guests.find(({vmid}) => vmid === first)?.node

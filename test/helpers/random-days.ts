@@ -32,11 +32,11 @@ const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 const START = Date.UTC(2026, 0, 31, 0, 30)
 const KEPT = 3
-/** A missed backup is made up for if nothing is in its way for so long. */
+/** A missed backup must be retried once nothing has blocked it for this long. */
 const ENOUGH = 30 * MINUTE
 const NAMES = ['db', 'shop', 'wiki']
 
-/** Without a folder for backups: a real process would look at it, and hours would pass here meanwhile. */
+/** Has no backup folder: a real process would scan it while simulated hours pass. */
 const SETTINGS: AutopilotSettings = {
   ...DEFAULTS,
   backup: {...DEFAULTS.backup, schedule: '*:00', retention: {last: KEPT}},
@@ -53,12 +53,12 @@ const SETTINGS: AutopilotSettings = {
 
 interface Service {
   isOn: boolean
-  /** What it has stored; undefined in the middle of a restore. */
+  /** The service's data; undefined during a restore. */
   content: number | undefined
   version: number
 }
 
-/** A process of the autopilot. Once it is killed, nothing that it waits for ever comes. */
+/** An autopilot process. After it is killed, its pending promises never settle. */
 interface Process {
   isAlive: boolean
   readonly runs: Set<string>
@@ -90,7 +90,7 @@ class World {
   /** The backups that users have chosen for a restore. If they were damaged, the restore could never finish. */
   readonly chosen = new Set<string>()
   offlineUntil = 0
-  /** Since when the daemon runs and the storage answers, and the periods when they did. */
+  /** The periods in which the daemon ran and the storage was reachable. */
   readonly calm: {readonly from: number; readonly to: number}[] = []
   #calmSince: number | undefined
   #waiting: {readonly at: number; readonly go: () => void}[] = []
@@ -215,9 +215,9 @@ class World {
 }
 
 /**
- * Lets the daemon work for some hours, while users back up, restore and update, the storage goes offline, backups are damaged or
- * deleted, and processes are killed.
- * @returns what is wrong by rules that know nothing of the autopilot
+ * Runs the daemon for several hours while users back up, restore and update, the storage goes offline, backups are
+ * damaged or deleted, and processes are killed.
+ * @returns the violations of rules that are independent of the implementation
  */
 export async function randomDay(seed: number): Promise<readonly string[]> {
   const random = dice(seed)

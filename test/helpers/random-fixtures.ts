@@ -5,12 +5,12 @@ import {startCluster, type TestCluster} from './cluster.js'
 import {dice, type Dice} from './random-clusters.js'
 
 const GIB = 1024 ** 3
-/** What the local managers of HA need to take notice. */
+/** The time that the local HA managers need to notice a change. */
 const HA_SETTLES_MS = 1200
 
 export type PveVersion = '8.4' | '9.2'
 
-/** What a fixture cannot say of a cluster, and is done to it once it runs. */
+/** State that a fixture cannot express. It is applied after the cluster has started. */
 interface Extras {
   readonly bridges: ReadonlyMap<string, ReadonlySet<string>>
   readonly mappings: ReadonlyMap<string, readonly string[]>
@@ -36,7 +36,7 @@ export interface FixtureWish {
   readonly pveVersion: PveVersion
   /** At most 4 nodes and 9 guests, for searches that try everything. */
   readonly small?: boolean
-  /** Every node is there. */
+  /** All nodes are online. */
   readonly calm?: boolean
 }
 
@@ -180,7 +180,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
   if (running) left.set(node, (left.get(node) ?? 0) - mib * 1024 ** 2)
   const storage = die.pick(
     ['nas', 'nas', 'nas', 'half', 'local', 'local-lvm', 'fast'].filter(
-      (candidate) => storageNodes[candidate]?.includes(node) ?? true,
+      (storageId) => storageNodes[storageId]?.includes(node) ?? true,
     ),
   )
   const volume = (index: number, on = storage): string => {
@@ -282,7 +282,7 @@ function isManaged({resources}: Extras['ha'], vmid: number): boolean {
   return resources.has(`vm:${vmid}`) || resources.has(`ct:${vmid}`)
 }
 
-/** Guests on shared storage under HA, with wishes that hold where everything is at the start. */
+/** Puts guests on shared storage under HA, with rules that the initial placement satisfies. */
 function randomHa(
   guests: readonly FixtureGuest[],
   names: readonly string[],
@@ -342,7 +342,7 @@ function randomHa(
   return {resources, groups, rules}
 }
 
-/** Starts the cluster, and waits until it has come to rest. */
+/** Starts the cluster, and waits until it has settled. */
 export async function startRandomCluster({extras, fixture, pveVersion}: RandomFixture): Promise<TestCluster> {
   const cluster = await startCluster({fixture, pveVersion})
   const {world} = cluster.simulator

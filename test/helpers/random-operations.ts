@@ -40,7 +40,7 @@ export type Operation =
 
 interface GuestCall {
   readonly method: 'DELETE' | 'POST' | 'PUT'
-  /** Below the guest. */
+  /** Relative to the guest's API path. */
   readonly path: string
   readonly params: Readonly<Record<string, number | string>>
 }
@@ -163,8 +163,8 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 export const operations: fc.Arbitrary<Operation[]> = fc.array(operation, {minLength: 1, maxLength: 60, size: 'max'})
 
 /**
- * Lets a history happen to a fresh cluster in memory, then gives everything the time to end.
- * @returns what was broken after the first step that broke something
+ * Applies operations to a new in-memory cluster, then lets all tasks finish.
+ * @returns the violations after the first step that broke an invariant
  */
 export async function live(schema: Schema, history: readonly Operation[]): Promise<string[]> {
   const world = openWorld(schema, {kind: 'stepped'})
@@ -250,7 +250,7 @@ function perform(world: World, router: Router, operation: Operation, bugs: strin
   }
 }
 
-/** Asks the first node that has power; refusals are part of life, anything else is a bug. */
+/** Sends a request to the first powered-on node. API errors are expected; any other error is a bug. */
 function send(
   world: World,
   router: Router,

@@ -24,7 +24,10 @@ const COOLDOWN_MS = 16 * INTERVAL_MS
 const STEPS = 56
 const CHANNELS = ['mail', 'phone']
 
-/** What can fail, and what has to work for it. The guest has no checks, so that only the list of the cluster says how it is. */
+/**
+ * Everything that can fail, with its dependencies. The guest has no checks, so its state comes from the cluster's guest
+ * list.
+ */
 const NEEDS = {api: [], 'node pve1': ['api'], guest: ['node pve1', 'api'], db: [], web: ['db'], nas: []} as const
 type Thing = keyof typeof NEEDS
 const THINGS = Object.keys(NEEDS) as Thing[]
@@ -36,7 +39,7 @@ const SERVICES: readonly ServiceChecks[] = [
   ...(['db', 'web', 'nas'] as const).map((name) => ({name, dependsOn: NEEDS[name], checks: [ping(name)]})),
 ]
 
-/** What a channel was told. */
+/** An alert that a channel received. */
 interface Heard {
   readonly name: string
   readonly phase: Phase | undefined
@@ -45,12 +48,12 @@ interface Heard {
   readonly at: number
 }
 
-/** How a channel treats messages. `lost` and `late`: nobody knows whether they arrive. */
+/** The behavior of a channel. With `lost` and `late`, the sender cannot tell whether an alert arrived. */
 type Mood = 'late' | 'lost' | 'off' | 'works'
 
 /**
- * Lets things fail and work at random, while the daemon is restarted, `check` runs beside it, and channels fail.
- * @returns what was wrong with the messages
+ * Injects random outages while the daemon restarts, `check` runs concurrently, and channels fail.
+ * @returns the violations in the alerts
  */
 export async function randomOutages(seed: number): Promise<readonly string[]> {
   const die = dice(seed)
@@ -60,7 +63,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
   const moods = new Map<string, Mood>(CHANNELS.map((name) => [name, 'works']))
   const said = new Map<string, Heard[]>()
   const wrongs: string[] = []
-  /** When something broke, if everything that it needs works. */
+  /** The start of each outage whose dependencies are healthy. */
   const since = new Map<Thing, number>()
   const outages: {readonly thing: Thing; readonly from: number}[] = []
   const doubts = new Set<string>()
@@ -90,7 +93,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
       async send(message): Promise<Result<void, Failure>> {
         const mood = moods.get(name)
         if (mood === 'works' || mood === 'late') receive(name, message, seen)
-        // After an answer that got lost, it is better to say something twice than not at all.
+        // After a lost response, a duplicate alert is better than none.
         if (mood !== 'off')
           for (const {service} of message.notifications)
             doubts[mood === 'works' ? 'delete' : 'add'](`${name} ${service}`)
@@ -139,7 +142,8 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
         },
       })
   const {signal} = new AbortController()
-  const isBlamed = (thing: Thing): boolean => NEEDS[thing].some((dependency) => broken.has(dependency) || isBlamed(dependency))
+  const isBlamed = (thing: Thing): boolean =>
+    NEEDS[thing].some((dependency) => broken.has(dependency) || isBlamed(dependency))
   const change = (): void => {
     const thing = die.pick(THINGS)
     if (!broken.delete(thing)) broken.add(thing)
@@ -204,14 +208,14 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
   for (const channel of CHANNELS) {
     for (const {from, thing} of outages) {
       const heard = said.get(channel)?.filter(({name}) => name === nameOf(thing)) ?? []
-      // Whoever still believes in the last outage when the next one begins is not told again.
+      // A channel that has not heard of the previous recovery gets no alert for the next outage.
       const isKnown = (heard.findLast(({at}) => at < from)?.phase ?? 'ends') !== 'ends'
       if (!isKnown && !heard.some(({at}) => at >= from)) wrongs.push(`${channel} never hears that ${thing} was down`)
     }
   }
 
   database.close()
-  // Otherwise, nothing that the history has used is freed before the last one.
+  // Yield to the event loop, or no memory is freed until the last history has ended.
   await new Promise<void>((resolve) => void setImmediate(resolve))
   return wrongs
 }

@@ -8,13 +8,13 @@ import {playScene, type Perform, type Scene} from './transcript.js'
 
 type Commands = Awaited<ReturnType<typeof allCommands>>
 
-/** They do not carry the command out, or don't see how it ends. */
+/** With these flags, a command does not run or does not wait for its result. */
 const NOT_CARRIED_OUT = new Set(['--context', '--dry-run', '--no-wait', '--print-native'])
 
-/** Restoring the state does not undo what goes wrong on purpose, nor that a node is off; and questions may be others. */
+/** Restoring the state does not undo injected faults or power a node on, and prompts may differ on a rerun. */
 const NOT_REPEATABLE = /^[!?] |^\$ homelab proxmox node (?:reboot|shutdown|wake) | >>> /
 
-/** A command that a line of a scene runs on the cluster; what `api` needs depends on the path. */
+/** Returns the command that a scene line runs on the cluster. The privileges of `api` depend on its path. */
 export function commandIn(line: string, commands: Commands): CommandLine | undefined {
   if (!line.startsWith('$ ')) return undefined
   const typed = parseCommandLine(splitCommand(line.slice(2)) ?? [], commands)
@@ -72,7 +72,7 @@ class Recorder {
     const isEmpty = !changes && /^(\[\])?$/.test(outcome.stdout.trim())
     const isDone = outcome.exitCode === 0 || (outcome.exitCode === 1 && command.endsWith(' diff'))
     if (!isDone || isEmpty || (!changes && this.#found.has(key))) return outcome
-    // The same command that is asked for the same needs the same.
+    // Runs of a command with the same changes and privilege checks need the same privileges.
     const question = `${command} ${changes} ${checked.join()}`
     const grants = this.#answers.get(question) ?? (await needed())
     if (grants === undefined) return outcome
@@ -84,19 +84,20 @@ class Recorder {
   usesOf(command: string): readonly RecordedUse[] {
     const all = [...this.#found.values()].filter((use) => use.command === command)
     const known = this.commands.find(({id}) => id.replaceAll(':', ' ') === command)
-    // Where there was nothing to change, little is needed.
+    // A run that had nothing to change understates the needed privileges.
     const isChange = 'dry-run' in (known?.flags ?? {}) || all.some(({changes}) => changes)
     const uses = all.filter(({changes}) => changes || !isChange)
     return uses.length === 0 ? [{command, options: [], grants: [UNKNOWN]}] : withoutRepetition(uses)
   }
 }
 
-/** Without those that follow from the others. */
+/** Removes the uses that the others imply. */
 function withoutRepetition(uses: readonly RecordedUse[]): readonly RecordedUse[] {
   let left = uses.toSorted((a, b) => b.options.length - a.options.length)
   for (const use of left) {
     const others = left.filter((other) => other !== use)
-    const follows = (candidate: RecordedUse): boolean => String(grantsFor(candidate.options, others)) === String(candidate.grants)
+    const follows = (candidate: RecordedUse): boolean =>
+      String(grantsFor(candidate.options, others)) === String(candidate.grants)
     if (others.length > 0 && uses.every(follows)) left = others
   }
 

@@ -11,13 +11,13 @@ const SURROUNDINGS = (['internet', 'api', 'quorum'] as const).map((kind) => moni
 
 export interface PastService {
   readonly name: string
-  /** Of a usual answer; absent if nothing answers. */
+  /** The typical response time; absent if nothing responds. */
   readonly responseMs?: number
   readonly state?: HealthState
   readonly problem?: string
-  /** Hours ago in which it failed. */
+  /** The times of outages, in hours ago. */
   readonly outages?: readonly number[]
-  /** Of its backups, made each night; nothing is backed up without. */
+  /** The size of each nightly backup; absent if the service has no backups. */
   readonly sizeBytes?: number
 }
 

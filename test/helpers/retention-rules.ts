@@ -8,11 +8,11 @@ import {
   type RetentionMark,
 } from '../../src/domain/backup/retention.js'
 
-/** A time zone by its rules instead of by a data base: seconds its clocks are ahead of UTC at a moment. */
+/** A time zone defined by rules instead of the tz database. Offsets are in seconds ahead of UTC. */
 export interface Zone {
   readonly name: string
   readonly offset: (epochSeconds: number) => number
-  /** Moments around which much happens: the changes of the clocks. */
+  /** The times of daylight saving transitions. */
   readonly changes: readonly number[]
 }
 
@@ -61,9 +61,7 @@ export const ZONES: readonly Zone[] = [
   ),
 ]
 
-/**
- * Until 2011 the clocks of Newfoundland went back at one minute past midnight: into the day before, so that a day came in two pieces. This is that of 2010.
- */
+/** Newfoundland in 2010. Its clocks went back at 00:01 into the previous day, which split a day in two. */
 export const TWO_PIECES: Zone = {
   name: 'America/St_Johns',
   changes: [utc(2010, 11, 7, 2.5 * HOUR + 60)],
@@ -98,9 +96,9 @@ function weeksIn(year: number): number {
 }
 
 /**
- * The rules once more, as statements about each backup instead of a walk over all: at a rule that keeps n, one that no earlier rule has decided about, in a period where
- * none is kept yet, is kept if nothing of its period that is newer could be chosen too, and is given up if something could; either only while no more than n such periods
- * have begun, seen from the newest.
+ * A declarative version of the retention rules, for comparison with the implementation. For a rule that keeps n,
+ * consider each undecided backup in a period without a kept one, within the newest n such periods. The backup is kept
+ * if it is the newest candidate of its period, and pruned otherwise.
  */
 export function marksByDefinition(items: readonly Retained[], keep: Retention, zone: Zone): RetentionMark[] {
   const counted = items.filter((item) => item.protected !== true && item.group !== undefined)

@@ -36,7 +36,7 @@ export interface RunOutcome {
   json<T = any>(): T
 }
 
-/** A command under way. */
+/** A running command. */
 export interface RunningCommand extends PromiseLike<RunOutcome> {
   /** Sends the command a signal, as the operating system would. */
   signal(name: StopSignal): void
@@ -143,10 +143,10 @@ function runAndCapture(argv: string[], config: Config, stripAnsi: boolean): Retu
   return runOclifCommand(quoted, config, options)
 }
 
-/** What oclif uses instead of a build: the commands in src. It would sort all of them again for each command line. */
+/** Gives oclif the commands in src instead of a build, and avoids sorting them again for each command line. */
 async function sourcesFor(runtime: Runtime): Promise<Config> {
   const loaded = await configuration()
-  // Help changes the names of what it shows.
+  // Help modifies the names of the objects that it shows, so it gets copies.
   const copy = <T extends object>(original: T): T => ({...original})
   return Object.create(loaded, {
     commandIDs: {value: loaded.commandIDs},
@@ -190,7 +190,7 @@ function once<T>(load: () => Promise<T>): () => Promise<T> {
   return () => (loaded ??= load())
 }
 
-/** What oclif knows of each command of the sources. */
+/** Returns oclif's metadata for every command in src. */
 export async function allCommands(): Promise<readonly Command.Loadable[]> {
   return (await commandConfig()).commands
 }

@@ -11,7 +11,7 @@ export interface ProcessOutcome {
   readonly exitCode: number | null
 }
 
-/** Runs a command line in a process of its own, for what one process cannot show: several at the same time. */
+/** Runs a command line in a child process, for tests of concurrent commands. */
 export async function runProcess(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,

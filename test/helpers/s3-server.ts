@@ -9,7 +9,7 @@ const MAX_KEYS = 1000
 /** `away`: it accepts no connections; `silent`: it accepts them, but answers nothing. */
 export type Outage = 'away' | 'silent'
 
-/** As much of an S3 server as restic uses: objects in memory, without any check of signatures. */
+/** The subset of S3 that restic uses. Objects are kept in memory, and signatures are not checked. */
 export class S3Server {
   readonly objects = new Map<string, Buffer>()
   /** Bytes of all objects that were sent, also of those that did not arrive completely. */
@@ -18,7 +18,7 @@ export class S3Server {
   cutAfter = Number.POSITIVE_INFINITY
   /** Undefined: the server works. */
   outage: Outage | undefined
-  /** What the server says to each request, e.g. that the login is wrong; undefined: as usual. */
+  /** If set, the error response to every request, such as an authentication failure. */
   refusal: {readonly status: number; readonly code: string} | undefined
   /** Is called before each request for an object is answered. */
   onRequest: ((method: string, key: string) => void) | undefined
@@ -58,12 +58,12 @@ export class S3Server {
     if (outage !== 'silent') for (const socket of this.#sockets) socket.destroy()
   }
 
-  /** Shows another certificate from now on. */
+  /** Switches to another certificate. */
   present(certificate: TestCertificate): void {
     this.#server.setSecureContext(certificate)
   }
 
-  /** Lets the server work from now on. */
+  /** Returns the server to normal operation. */
   repair(): void {
     this.cutAfter = Number.POSITIVE_INFINITY
     this.outage = undefined

@@ -5,16 +5,16 @@ import {fileURLToPath} from 'node:url'
 
 const FOLDER = fileURLToPath(new URL('../system/screens', import.meta.url))
 
-/** Also where a narrow terminal breaks it. */
+/** Matches a timestamp, even if a narrow terminal wraps it. */
 const TIME =
   /(?:\d\n?){4}[-_]\n?(?:\d\n?){2}[-_]\n?(?:\d\n?){2}[-_ T]\n?\d\n?\d\n?[:_]\n?\d\n?\d(?:\n?[:_]\n?\d\n?\d)?Z?/g
 
-/** Compares what a terminal showed, one screen after the other, with what it showed before; `RECORD=1` keeps it. */
+/** Compares a sequence of terminal screens with its recording. `RECORD=1` updates the recording. */
 export function expectScreens(name: string, screens: readonly string[]): void {
   const text = `${screens.join(`\n${'-'.repeat(40)}\n`)}\n`
     .replaceAll(TIME, 'TIME')
     .replaceAll(/\b\d\d:\d\d:\d\d\b/g, 'CLOCK')
-    // Nobody sees them, and with colours a terminal keeps others.
+    // Trailing spaces are invisible, and differ when colors are on.
     .replaceAll(/ +$/gm, '')
   const file = path.join(FOLDER, `${name}.txt`)
   if (process.env['RECORD']) {

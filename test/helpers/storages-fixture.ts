@@ -3,7 +3,7 @@ import {storageFixture} from './storage-fixture.js'
 
 const GIB = 1024 ** 3
 
-/** `storageFixture` and what several nodes see the same: a file server, and a backup server with a backup of each kind. */
+/** `storageFixture` plus shared storages: a file server, and a backup server with a backup of each kind. */
 export function storagesFixture(): Fixture {
   const base = storageFixture('files')
   return {

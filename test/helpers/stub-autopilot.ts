@@ -40,7 +40,7 @@ export class StubAutopilot extends Autopilot {
     } as Installation)
   }
 
-  /** Puts something in the place of a part. */
+  /** Replaces a dependency. */
   with<T extends object>(type: Type<T>, replacement: {[K in keyof T]?: unknown}): this {
     this.#replaced.set(type, replacement)
     return this

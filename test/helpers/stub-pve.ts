@@ -11,12 +11,12 @@ import {FakeClock} from './fake-clock.js'
 type Type<T> = abstract new (...args: never[]) => T
 
 /**
- * A cluster for tests of services: every repository is a sinon stub, every service a real one, unless `with` replaces it; waiting takes no time. Without more it is an
- * empty cluster whose tasks all succeed at once.
+ * A cluster for service tests. Repositories are sinon stubs and services are real, unless `with` replaces them. By
+ * default the cluster is empty, tasks succeed immediately, and waiting takes no time.
  */
 export class StubPve extends Pve {
   readonly #replaced = new Map<unknown, object>()
-  /** Ends with the cluster, while sinon itself would keep the stubs of all tests. */
+  /** A private sandbox, because sinon's default one would retain the stubs of all tests. */
   readonly #sandbox = createSandbox()
 
   constructor(clock: Timing = new FakeClock(0)) {
@@ -36,13 +36,13 @@ export class StubPve extends Pve {
     tasks.list.callsFake(() => okAsync([]))
   }
 
-  /** Puts something in the place of a repository or a service. */
+  /** Replaces a repository or a service. */
   with<T extends object>(type: Type<T>, replacement: {[K in keyof T]?: unknown}): this {
     this.#replaced.set(type, replacement)
     return this
   }
 
-  /** The stub in the place of a repository or a service. */
+  /** Returns the stub for a repository or a service. */
   stub<T extends object>(type: Type<T>): SinonStubbedInstance<T> {
     const known = this.#replaced.get(type) ?? this.#sandbox.createStubInstance(type as new () => T)
     this.#replaced.set(type, known)

@@ -6,7 +6,7 @@ import {startCluster, type TestCluster} from './cluster.js'
 import {HOMELAB} from './program.js'
 import {PtySession} from './pty.js'
 
-/** For a suite whose commands run at a terminal, against a cluster and with a home of their own; both are gone after it. */
+/** Gives a suite of terminal tests a cluster and a home folder, and removes both afterwards. */
 export function useTerminal(): {readonly cluster: () => TestCluster; readonly open: (argv: string) => PtySession} {
   let cluster: TestCluster
   let folder: string

@@ -9,13 +9,13 @@ import {playScene, readScenes, setStage, type Scene} from './transcript.js'
 
 const FOLDER = fileURLToPath(new URL('../commands/transcripts/', import.meta.url))
 
-/** For scenes that need one of their own. */
+/** Fixtures for scenes that need a different cluster. */
 const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
   'release-9.txt': {pveVersion: '9.2'},
   'single-node.txt': {fixture: 'empty'},
 }
 
-/** Topics that type each command many times, each time without another request or its answer. */
+/** Topics that repeat each command, failing a different request or response each time. */
 const REFUSALS = ['denied', 'refused']
 
 /** Shows only the first difference and its command, because mocha cuts long texts off before it compares them. */

@@ -9,7 +9,7 @@ import {fakeSsh} from './fake-ssh.js'
 import {ImageServer} from './image-server.js'
 import {runCommand, type RunOptions, type RunOutcome} from './run-command.js'
 
-/** Commands that are typed one after the other into a fresh cluster, and what came of each. */
+/** A sequence of commands that run on a fresh cluster, with their results. */
 export interface Scene {
   readonly title: string
   readonly text: string
@@ -31,10 +31,10 @@ export function readScenes(text: string): readonly Scene[] {
     })
 }
 
-/** A Wednesday at noon: what is due at night does not happen by itself. */
+/** Noon on a Wednesday, so that no nightly job becomes due. */
 const START = Date.UTC(2027, 0, 6, 12)
 
-/** Makes a cluster as new, at a time that is always the same. */
+/** Resets a cluster, and sets its clock to a fixed time. */
 export async function setStage({simulator}: TestCluster): Promise<void> {
   await simulator.advance((START - simulator.world.clock.nowMs()) / 1000)
   await simulator.reset()
@@ -48,7 +48,7 @@ export interface Performance extends RunOutcome {
 /** Runs a command of a scene, once or more often; the scene goes on with what it returns. */
 export type Perform = (argv: readonly string[], run: () => Promise<Performance>) => Promise<RunOutcome>
 
-/** Types the commands of a scene: its text as it is now. */
+/** Runs the commands of a scene, and returns the new transcript. */
 export async function playScene(
   cluster: TestCluster,
   {text}: Scene,
@@ -61,7 +61,7 @@ export async function playScene(
   // `autopilot init` only checks whether restic exists, and its output must not depend on this machine.
   fs.writeFileSync(path.join(ssh.env.PATH.split(path.delimiter)[0]!, 'restic'), '#!/bin/sh\nexit 1\n', {mode: 0o755})
   let called = 0
-  /** That of the cluster, so that no result depends on the hour; commands that take a second are a minute apart. */
+  /** Uses the cluster's clock, so that results do not depend on the time of day. Commands start a minute apart. */
   const clock = {nowMs: cluster.simulator.world.clock.nowMs()}
   const env = {PATH: ssh.env.PATH, CLI_WIDTH: '1000', EDITOR: "sed -i 's/^cores:.*/cores: 3/'"}
   const options: RunOptions = {
@@ -98,7 +98,7 @@ export async function playScene(
           cluster,
           argv,
           more,
-          answers.split('|').map((candidate) => candidate.trim()),
+          answers.split('|').map((input) => input.trim()),
         )
   }
 
@@ -112,7 +112,7 @@ export async function playScene(
           () => type(line),
           async () => {
             await cluster.simulator.reset()
-            for (const candidate of typed) await type(candidate)
+            for (const input of typed) await type(input)
           },
         )
         lines.splice(0, Infinity, ...before, line, ...ends)
@@ -160,7 +160,7 @@ export async function playScene(
 const COMMAND = /^(.*?)(?: <<< (.*)| >>> ?(.*)| > (\S+))?$/
 const REFUSED = {status: 403, reason: 'Permission check failed', contentType: '', body: ''}
 
-/** @param again brings the cluster back to where it was */
+/** @param again resets the cluster to its previous state */
 async function endsWithout(
   cluster: TestCluster,
   run: () => Promise<RunOutcome>,
@@ -171,7 +171,7 @@ async function endsWithout(
     const changes: string[] = []
     cluster.meddle = ({method, path}) => {
       const request = steady(`${method} ${decodeURIComponent(path)}`).replace(/(?<=\/nodes\/)[^/]+/, '*')
-      // The same request before and after a change is not the same.
+      // A request counts as distinct before and after each change.
       const key = `${changes.length} ${request}`
       sent.add(key)
       if (key === interrupted) return {answer: REFUSED}
@@ -198,7 +198,7 @@ async function endsWithout(
 const PAUSE_MS = 10
 const LOST = ' (its answer)'
 
-/** Waiting takes no real time. For a command, each pause lasts a moment and nothing else counts, however busy the computer is. */
+/** A clock that only advances during pauses, so that machine load has no effect. Waiting takes no real time. */
 function timeOf({simulator}: TestCluster, clock: {nowMs: number}): NonNullable<RunOptions['runtime']> {
   return {
     now: () => clock.nowMs,
@@ -217,7 +217,7 @@ const run = (cluster: TestCluster, argv: readonly string[], options: RunOptions)
     ? cluster.run(argv, options)
     : runCommand(argv, options)
 
-/** JSON unless the command says otherwise: what people read changes too often. */
+/** Uses JSON unless the command chooses a format, because human-readable output changes too often. */
 async function typeInto(cluster: TestCluster, argv: readonly string[], options: RunOptions): Promise<RunOutcome> {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length
   return run(cluster, argv.includes('-o') ? argv : argv.toSpliced(end, 0, '--json'), options)
@@ -268,13 +268,13 @@ export async function answer(
   }
 }
 
-/** Ctrl+C, for questions that nobody has expected. */
+/** Ctrl+C, sent in response to an unexpected prompt. */
 const STOP = '\u0003'
 
 const keysOf = (answer: string): string =>
   answer === STOP ? STOP : answer === '⎋' ? '\u001B' : `${answer.replaceAll('↓', '\u001B[B')}\r`
 
-/** Progress, questions before they are answered, and what differs from machine to machine. */
+/** Matches transient output: progress, unanswered prompts and machine-specific lines. */
 const PASSING = /^([\u2800-\u28FF] |\? |ctrl\+t )|no response from the server|server is responding|the server clock/
 
 /** A line below the spinner, which appears only if a transfer takes a second. It ends where the next frame or message begins. */
@@ -304,13 +304,13 @@ function compact(value: unknown): string {
 
 const FOR_PEOPLE = new Set(['message', 'hint', 'taskLog', 'reason', 'reasons', 'warnings', 'notes', 'advice'])
 
-/** What is said to people may change, but not whether something is, nor the command that helps. */
+/** Masks human-readable text, but keeps whether it is present and the suggested command. */
 function forScripts(key: string, value: unknown): unknown {
   if (!FOR_PEOPLE.has(key)) return value
   return Array.isArray(value) ? value.length : (/homelab .*/.exec(String(value))?.[0] ?? '…')
 }
 
-/** Without what differs from run to run. */
+/** Masks values that vary between runs. */
 export function steady(text: string): string {
   // UUIDs come first, because a part of one may look like a date.
   return text

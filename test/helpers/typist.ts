@@ -1,6 +1,6 @@
 import type {RawStreams} from '../../src/cli/process/runtime.js'
 
-/** Somebody at a terminal who types one thing after the other has been shown. */
+/** A simulated user who types each input after the expected output appears. */
 export class Typist implements RawStreams {
   isTerminal = true
   shown = ''

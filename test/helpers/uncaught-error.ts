@@ -1,4 +1,4 @@
-/** A process in which an error is caught nowhere: how it comes about, then the command line. */
+/** A process with an uncaught error. Arguments: how the error is raised, then the command line. */
 import {watchProcess} from '../../src/cli/main.js'
 
 const [how = '', ...argv] = process.argv.slice(2)

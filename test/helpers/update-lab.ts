@@ -12,7 +12,7 @@ export interface BadUpdate {
   /** Settings of the update. */
   readonly more?: object
   readonly exit?: number
-  /** What there is afterwards. */
+  /** The expected version after the update. */
   readonly version?: string
   readonly works?: boolean
 }
@@ -79,7 +79,7 @@ export class UpdateLab {
     return {exitCode, result: JSON.parse(stdout)}
   }
 
-  /** What people read. */
+  /** Runs a command, and returns its human-readable output. */
   async text(...argv: string[]): Promise<string> {
     return (await this.start(...argv, '-o', 'table')).stdout
   }
@@ -88,7 +88,7 @@ export class UpdateLab {
     return Object.keys(this.cluster.simulator.world.store.of('guests').get(String(vmid))?.snapshots ?? {})
   }
 
-  /** Writes the autopilot file for one guest, whose shop can be updated; returns its VMID. */
+  /** Writes the config file for one guest with an updatable shop, and returns its VMID. */
   configure(postinst: string, update: object = {}, {name, type} = {name: 'db', type: 'vm'}): number {
     const all = [...this.cluster.simulator.world.store.of('guests').values()]
     const vmid = all.find(({config}) => (config['name'] ?? config['hostname']) === name)!.vmid
@@ -98,7 +98,10 @@ export class UpdateLab {
     this.guests.add(vmid, postinst)
     return vmid
   }
-  /** Writes the autopilot file for a VM whose restore is tested, as VM 99000. @param check inside of it */
+  /**
+   * Writes the config file for a VM whose restore is tested as VM 99000.
+   * @param check runs inside the test VM
+   */
   configureTest(check?: object): void {
     const restore_testing = {health_checks: check === undefined ? [] : [check]}
     const services = [{name: 'db', type: 'vm', restore_testing}]

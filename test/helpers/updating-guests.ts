@@ -10,7 +10,7 @@ import type {SentRequest} from './cluster.js'
 import {ALLOW_SSH} from './fake-ssh.js'
 import {thisMachine} from './guest-system.js'
 
-/** Answers as Debian's; `postinst` is what the new version does. */
+/** Imitates Debian's apt. `postinst` is the install script of the new version. */
 const APT = `#!/bin/sh
 cd "$DISK" || exit 1
 case "$*" in
@@ -85,7 +85,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     return fs.readFileSync(this.disk(vmid, 'version'), 'utf8')
   }
 
-  /** `works` may hold how often it still will. */
+  /** The file `works` may contain the number of checks that will still succeed. */
   works(vmid: number): boolean {
     if (!fs.existsSync(this.disk(vmid, 'works')) || fs.existsSync(this.disk(vmid, 'dead'))) return false
     const left = fs.readFileSync(this.disk(vmid, 'works'), 'utf8').trim()
@@ -114,7 +114,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     },
   }
 
-  /** Lets programs in the guests end, which take real time; not those that hang. */
+  /** Waits for guest programs, which run in real time, except for those that hang. */
   async settle(): Promise<void> {
     if (this.#running.size > 0) await Promise.race([Promise.all(this.#running), sleep(20)])
   }

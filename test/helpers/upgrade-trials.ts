@@ -14,7 +14,7 @@ import {dice} from './random-clusters.js'
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 const IMMORTAL = 0
-/** No process has it, so that the locks of a killed one are taken over. */
+/** A PID that no process has, so that the locks of a killed process are taken over. */
 const DEAD = 2 ** 30
 const MAX_LIVES = 100
 export const RULES: UpgradeRules = {
@@ -26,7 +26,7 @@ export const RULES: UpgradeRules = {
 
 interface LabNode {
   readonly votes: number
-  /** What its updates bring. */
+  /** True if the node's updates include a kernel. */
   readonly newKernel: boolean
   boots: number
   updated: boolean
@@ -34,7 +34,7 @@ interface LabNode {
   oldKernel: boolean
   away: boolean
   restarts: number
-  /** A job that ends then. */
+  /** The time at which the running installation ends. */
   installsUntil?: number
   restartsAt?: number
   offUntil?: number
@@ -46,7 +46,7 @@ interface PowerFailure {
   readonly forMs: number
 }
 
-/** Nodes that install, restart and lose their power whatever becomes of who upgrades them. */
+/** Simulated nodes that install, restart and lose power even if the upgrading process dies. */
 class UpgradeLab {
   readonly wrongs: string[] = []
 
@@ -58,7 +58,7 @@ class UpgradeLab {
     private readonly random: () => number,
   ) {}
 
-  /** Whether those that are on have most of the votes, by counting. */
+  /** Checks whether the online nodes have a majority of the votes. */
   isQuorate(without?: string, all = false): boolean {
     let on = this.device?.connected === true ? this.device.votes : 0
     let total = this.device?.votes ?? 0
@@ -76,7 +76,7 @@ class UpgradeLab {
       .join()
   }
 
-  /** Somebody repairs what is broken. */
+  /** Simulates a manual repair. */
   repair(): void {
     this.failures = []
     this.pass(DAY_MS)
@@ -85,9 +85,9 @@ class UpgradeLab {
   pass(milliseconds: number): void {
     this.clock.advance(Math.ceil(milliseconds))
     const now = this.clock.now()
-    for (const {at, forMs, node} of this.failures.filter((candidate) => candidate.at <= now))
+    for (const {at, forMs, node} of this.failures.filter((outage) => outage.at <= now))
       this.off(this.nodes.get(node)!, at + forMs)
-    this.failures = this.failures.filter((candidate) => candidate.at > now)
+    this.failures = this.failures.filter((outage) => outage.at > now)
     for (const node of this.nodes.values()) {
       if (node.installsUntil !== undefined && node.installsUntil <= now) {
         delete node.installsUntil
@@ -123,7 +123,10 @@ class UpgradeLab {
       inspect: async (name): Promise<NodeView> =>
         mortal.look(() => {
           const node = on(name)
-          const members = [...this.nodes].map(([candidate, {offUntil}]) => ({node: candidate, online: offUntil === undefined}))
+          const members = [...this.nodes].map(([nodeName, {offUntil}]) => ({
+            node: nodeName,
+            online: offUntil === undefined,
+          }))
           return {
             node: name,
             cluster: members.some(({online}) => online)
@@ -131,7 +134,7 @@ class UpgradeLab {
                   quorate: this.isQuorate(),
                   members,
                   hasHa: false,
-                  votes: new Map([...this.nodes].map(([candidate, {votes}]) => [candidate, votes])),
+                  votes: new Map([...this.nodes].map(([nodeName, {votes}]) => [nodeName, votes])),
                   ...(this.device !== undefined && {device: {state: '', ...this.device}}),
                 })
               : err(failure('unreachable', 'no node answers')),
@@ -195,7 +198,7 @@ class UpgradeLab {
 export interface UpgradeTrials {
   readonly wrongs: readonly string[]
   readonly kills: number
-  /** Times that somebody had to act. */
+  /** The number of manual interventions. */
   readonly stops: number
   readonly refused: number
 }

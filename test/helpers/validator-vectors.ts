@@ -1,7 +1,7 @@
 import {readFileSync} from 'node:fs'
 import {gunzipSync} from 'node:zlib'
 
-/** A request and what Proxmox VE 9.2 said to it; 200 means that its parameters are in order. */
+/** A request and the response of Proxmox VE 9.2. Status 200 means that the parameters are valid. */
 export interface Vector {
   readonly method: string
   /** With the query. */

@@ -1,6 +1,6 @@
 import type {VmCreateRequest} from '../../src/services/create/request.js'
 
-/** An empty VM with nothing said about it but what a test says. */
+/** A request for an empty VM, with only the given options. */
 export function vmRequest(more: Partial<VmCreateRequest> = {}): VmCreateRequest {
   return {
     name: 'web',

@@ -16,7 +16,7 @@ const CHANGED = 0.05
 const PIECE = 2
 const LOOK_MS = 50
 
-/** What the processes of a program have needed at most. */
+/** Tracks the peak resource usage of a program's processes. */
 class Needs {
   /** The highest memory of each program by its name, in MiB. */
   readonly memory = new Map<string, number>()
@@ -102,7 +102,13 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       const file = fs.openSync(disk, 'r+')
       const changes = Math.round((SIZE * CHANGED) / PIECE)
       for (let change = 0; change < changes; change++)
-        fs.writeSync(file, randomBytes(PIECE * MIB), 0, PIECE * MIB, Math.floor((change / changes) * (SIZE - PIECE)) * MIB)
+        fs.writeSync(
+          file,
+          randomBytes(PIECE * MIB),
+          0,
+          PIECE * MIB,
+          Math.floor((change / changes) * (SIZE - PIECE)) * MIB,
+        )
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {

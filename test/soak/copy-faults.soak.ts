@@ -14,7 +14,7 @@ interface Fault {
   readonly place: 'attic' | 'cloud' | 'usb'
   /** Breaks something, and returns how to repair it. */
   break(lab: CopyLab): () => void
-  /** What the next copy or `status` has to say. */
+  /** The expected message of the next copy or `status`. */
   readonly says: RegExp
 }
 
@@ -270,7 +270,7 @@ describe('copies under injected faults', function () {
       const said = JSON.stringify([await status(), await lab.run('backup', 'run'), await status()])
       repair()
       expect(said).to.satisfy((text: string) => fault.says.test(text), said)
-      // Whatever it was: as soon as it is over, the next copy is made, and everything comes back.
+      // After any fault is repaired, the next copy must succeed and be fully restorable.
       lab.now = () => now() + 3 * DAY_MS
       const next = await lab.run('backup', 'run')
       const copies = await lab.copies()

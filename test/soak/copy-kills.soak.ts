@@ -8,7 +8,7 @@ import {S3Server} from '../helpers/s3-server.js'
 
 const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 250)
 const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
-/** One interruption of five is a cut of the connection. Several places wait at the same time until a server counts as away. */
+/** One in five interruptions cuts the connection. Several destinations wait concurrently for the server to time out. */
 const CUTS = Math.ceil(ROUNDS / 5)
 const AT_ONCE = 5
 const KILLS = Math.ceil((ROUNDS - CUTS) / ROUTES.length)

@@ -244,7 +244,7 @@ const FILES: typeof GUESTS = [
   ],
 ]
 
-/** What a fault leaves that a person would put right. */
+/** Repairs the damage of a fault, as an administrator would. */
 function repair(lab: Lab): void {
   if (fs.existsSync(lab.at('photo-disk'))) fs.renameSync(lab.at('photo-disk'), lab.at('photos'))
   if (fs.existsSync(lab.at('unmounted'))) {

@@ -38,7 +38,7 @@ describe('completion in a real shell', () => {
   const start = (command: string, env: Readonly<Record<string, string>> = {}) => {
     const PATH = `${folder}:${path.dirname(process.execPath)}:${process.env.PATH}`
     const places = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: path.join(folder, command)}
-    // A busy computer may need longer for the names than a completion waits.
+    // On a busy machine, fetching the names can take longer than the completion timeout.
     const known = "until homelab __complete bash 'homelab vm show scr' | grep -q scratch; do :; done"
     session = new PtySession(`${known}; exec ${command}`, {
       ...cluster.env,

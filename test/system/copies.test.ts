@@ -325,7 +325,7 @@ describe('copies', () => {
 
       lab.configure([{...lab.usb, retention: {keep_last: 3}}])
       for (const day of [3, 4]) expect(await onDay(day, 'run')).to.deep.include({copies: ['usb']})
-      // A fourth one does not fit, and leaves room for others.
+      // A fourth copy does not fit, and must not use up the remaining space.
       expect((await onDay(5, 'run')).warnings.join()).to.contain('usb/photos is full')
       expect(fs.readdirSync(lab.at('usb/photos')).filter((name) => name.endsWith('.zst.part'))).to.deep.equal([])
       lab.configure([{...lab.usb, retention: {keep_last: 1}}])

@@ -160,7 +160,7 @@ describe('dashboard', () => {
     while (!(await page.textContent('main'))!.includes('updates fail')) await page.reload()
     for (const address of PAGES) {
       await page.goto(session + address)
-      // What is still being found out appears later, and belongs to the page.
+      // Content that is still loading is part of the page too.
       await page.waitForSelector('[data-busy]', {state: 'detached'})
       await page.evaluate(axe.source)
       if (address === 'backups')
@@ -246,7 +246,7 @@ describe('dashboard', () => {
     const archive = Buffer.from(await (await get('download', {path: `${photos}/trip`})).arrayBuffer())
     const {stdout} = spawnSync('tar', ['-tvf', '-'], {input: archive, encoding: 'utf8'})
     expect(stdout).to.contain('link -> /etc/passwd').and.contain('img src=x')
-    // What a link leads to is not in the backup.
+    // The target of a symbolic link is not in the backup.
     expect(await (await get('download', {path: `${photos}/trip/link`})).text()).not.to.contain('root:x')
     for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/'])
       expect((await get('download', {path: outside})).ok, outside).to.equal(false)

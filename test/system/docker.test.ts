@@ -71,7 +71,7 @@ describeAsRoot('Compose projects', () => {
     return folder
   }
 
-  /** A service as the autopilot file describes it. */
+  /** Returns a service as the config file describes it. */
   function configured(raw: Pick<RawService, 'name'> & Readonly<Record<string, unknown>>) {
     const reading = {file: '', timeZone: 'UTC', env: {}} as unknown as ConfigContext
     const {monitoring, services} = autopilotSettings(
@@ -82,7 +82,7 @@ describeAsRoot('Compose projects', () => {
     return {service: services[0]!, checks: monitoring.services[0]!.checks}
   }
 
-  /** What the containers of a project have written into its volume, once there are so many lines. */
+  /** Waits for this many lines from the project's containers in its volume, and returns them. */
   async function starts(folder: string, count: number): Promise<string[]> {
     const file = docker.at(`data-root/volumes/${path.basename(folder)}_data/_data/starts`)
     for (;;) {

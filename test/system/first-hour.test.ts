@@ -27,7 +27,7 @@ const SHOP = 200
 /** `SERVICES=200` runs the long version. */
 const MANY = Number(process.env['SERVICES'] ?? 60)
 
-/** A cluster with so many guests. With the photos of this computer, there is one service more. */
+/** A cluster with `count` guests. The photos on this machine are one additional service. */
 function houseWith(count: number): Fixture {
   const shop = demo.guests!.find(({vmid}) => vmid === SHOP)!
   const others = Array.from({length: count - 1}, (_, index) => ({
@@ -41,7 +41,7 @@ function houseWith(count: number): Fixture {
 const PHONE = {width: 390, height: 844}
 const DESKTOP = {width: 1280, height: 860}
 
-/** Somebody who uses the program for the first time: only commands, links and buttons that the screen has named. */
+/** A first-time user, who only uses the commands, links and buttons shown on screen. */
 describe('the first hour', () => {
   let browser: Browser
   let mail: SMTPServer
@@ -71,7 +71,7 @@ describe('the first hour', () => {
     await new Promise<void>((resolve) => mail.close(() => resolve()))
   })
 
-  /** Looks at a page as it is on a desk and on a phone, by day and by night. */
+  /** Checks a page at desktop and phone sizes, in light and dark mode. */
   async function look(page: Page): Promise<void> {
     // A click returns when the next page begins to arrive, which may be before its styles.
     await page.waitForLoadState()
@@ -162,7 +162,7 @@ describe('the first hour', () => {
     fs.mkdirSync(path.join(home, 'photos/trip'), {recursive: true})
     fs.writeFileSync(path.join(home, 'photos/trip/2.jpg'), PICTURE)
     fs.writeFileSync(path.join(home, 'homelab'), `#!/bin/sh\nexec ${HOMELAB} "$@"\n`, {mode: 0o755})
-    // As in a container: with systemd, it would be installed on this computer.
+    // Imitate a container. With systemd, the autopilot would be installed on this machine.
     fs.writeFileSync(path.join(home, 'systemctl'), '#!/bin/sh\necho offline\n', {mode: 0o755})
     const places = {HOME: home, HOMELAB_CONFIG_DIR: home, HOMELAB_AUTOPILOT_LISTEN: '127.0.0.1:0'}
     const env = {...cluster.env, ...places, ...guests.env, PATH: `${home}:${guests.env.PATH}`, TERM: 'xterm', TZ: NOON}

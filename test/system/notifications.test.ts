@@ -21,7 +21,7 @@ import {freePort} from '../helpers/free-port.js'
 const secret = (text: string) => () => okAsync(new Secret(text))
 const programs = new Programs(process.env)
 
-/** A channel with its settings as in the autopilot file; secrets are functions. */
+/** Creates a channel from settings as in the config file, except that secrets are functions. */
 function channelOf(type: string, settings: Readonly<Record<string, unknown>>): Channel {
   const isSecret = (entry: [string, unknown]): entry is [string, ReadSecret] => typeof entry[1] === 'function'
   const secrets = Object.entries(settings).filter(isSecret)

@@ -11,7 +11,7 @@ import {FakeClock} from '../helpers/fake-clock.js'
 
 const run = promisify(execFile)
 
-/** The real apt and dpkg, with packages of their own: nothing of this computer is read or changed. */
+/** The real apt and dpkg with private packages. This machine's packages are neither read nor changed. */
 class Packages {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-apt-'))
   readonly env = {

@@ -7,7 +7,7 @@ import path from 'node:path'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {runCommand} from '../helpers/run-command.js'
 
-/** What a plugin may do wrong. */
+/** Misbehaving plugins. */
 const BAD: Readonly<Record<string, string>> = {
   hangs: 'sleep 600',
   crashes: 'kill -SEGV $$',

@@ -5,7 +5,7 @@ import path from 'node:path'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {runCommand} from '../helpers/run-command.js'
 
-/** Secrets in the environment or the autopilot file. Each has a value that is found nowhere else. */
+/** Secrets in the environment or the config file. Each has a unique value. */
 const SECRETS = {
   HOMELAB_TOKEN_SECRET: 'SECRET-of-the-cluster',
   HOMELAB_PASSWORD: 'SECRET-password-of-the-cluster',
@@ -75,7 +75,10 @@ describe('programs that the autopilot starts', () => {
             {type: 'apprise', urls: `ntfys://${PHONE}@phone`, on: 'all'},
             {type: 'command', command: 'own-channel', on: 'all'},
             {type: 'plugin', plugin: 'own-plugin', options: {token: PHONE}, on: 'all'},
-          ].map((channel) => ({...channel, ...(channel.type === 'email' && {smtp_user: 'a', smtp_password_env: 'SMTP_PASSWORD'})})),
+          ].map((channel) => ({
+            ...channel,
+            ...(channel.type === 'email' && {smtp_user: 'a', smtp_password_env: 'SMTP_PASSWORD'}),
+          })),
           services: [
             {
               name: 'files',

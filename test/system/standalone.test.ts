@@ -130,7 +130,7 @@ services:
       await run(...remove)
       expect(await left()).to.deep.equal(['0', '0', '0', '0', '0', '0'])
 
-      // Each request is carried out, but whoever has sent it ends with the answer.
+      // Each request is executed, but the process that sent it is killed when the response arrives.
       const requests: string[] = []
       let deadly = 0
       cluster.meddle = ({method, path: target}) => {
@@ -189,7 +189,7 @@ services:
       requests.length = 0
       expect((await start(...deploy)).status).to.equal(9)
       expect(container.read('/root/.local/share/homelab/autopilot/dashboard-token')).to.equal(token)
-      // What it does to a cluster; `RECORD=1` keeps it.
+      // Compares the effects with a recording. `RECORD=1` updates it.
       const ran = container
         .commands()
         .map((line) => line.replaceAll(/^ ?\S+ (?:ssh|ecdsa)-\S+ .*\n/gm, '').replaceAll(/192\.0\.2\.\d+/g, 'ADDRESS'))

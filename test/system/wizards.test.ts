@@ -12,7 +12,7 @@ const ENTER = '\r'
 const DOWN = '\u001B[B'
 const ESCAPE = '\u001B'
 
-/** What is typed at which question. */
+/** The input for each prompt. */
 const WIZARDS: Readonly<
   Record<string, readonly [argv: string, ...steps: (readonly [question: string, keys: string])[]]>
 > = {

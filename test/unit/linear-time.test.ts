@@ -16,7 +16,7 @@ import {datedName} from '../../src/services/template/replace.js'
 const LENGTH = 100_000
 const many = (text: string, length = LENGTH): string => text.repeat(length / text.length)
 
-/** What servers, guests and files can send to keep a regular expression busy for minutes. */
+/** Input from servers, guests or files that could make a regular expression backtrack for minutes. */
 describe('a hundred thousand characters of hostile text', function () {
   this.timeout(3000)
 

@@ -5,7 +5,7 @@ import fs from 'node:fs'
 import {bundle} from '../../scripts/bundle.mjs'
 import {sbomOf, standaloneSbom} from '../../scripts/sbom.mjs'
 
-/** What no list command needs before it prints: all of it is left out of the bundle or waits behind `await import()`. */
+/** Modules that list commands do not need. Each must be left out of the bundle or loaded with `await import()`. */
 const TOO_HEAVY = [
   '@inquirer/',
   '@peculiar/',
@@ -102,7 +102,7 @@ describe('start-up', () => {
         expect(sources.filter((source) => source.startsWith('src/simulator/'))).to.deep.equal([])
       })
 
-      // What it is today, with room for small things: a start pays for each byte and each file.
+      // The limits are the current values plus a small margin. Every byte and file slows down startup.
       it(`start-up loads at most ${bytes} bytes from ${files} files`, () => {
         const closure = staticClosure(metafile, entries)
         expect(closure.bytes).to.be.at.most(bytes)

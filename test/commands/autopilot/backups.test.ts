@@ -209,7 +209,11 @@ describe('autopilot', () => {
     const write = (pre: string) =>
       fs.writeFileSync(
         file(),
-        JSON.stringify({backup: {root: `${home}/backups`}, services: services.map((service) => ({...service, pre})), drills}),
+        JSON.stringify({
+          backup: {root: `${home}/backups`},
+          services: services.map((service) => ({...service, pre})),
+          drills,
+        }),
       )
     write('true')
     await run('backup', 'run', '--accept-changes')
@@ -507,7 +511,8 @@ describe('autopilot', () => {
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
     const services = [{name: 'photos', type: 'generic', backup_paths: [photos], pre: waits}]
     fs.writeFileSync(photos, JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    for (const configFile of [file(), other]) fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
+    for (const configFile of [file(), other])
+      fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
     const running = cluster.run(['autopilot', 'backup', 'run', '--file', photos, '--json'], {configDir: home})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
@@ -551,7 +556,8 @@ describe('autopilot', () => {
   it('resume requires an explicit project config file, because it may have changed since its approval', async () => {
     const here = path.join(home, 'project/homelab-autopilot.yaml')
     fs.mkdirSync(path.dirname(here))
-    for (const configFile of [file(), here]) fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
+    for (const configFile of [file(), here])
+      fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
     const {run: id} = (await run('backup', 'run', '--file', here)).result
     const {exitCode, result} = await run('resume', id)
     expect([exitCode, result.error.hint]).to.deep.equal([

@@ -405,7 +405,8 @@ describe('copies at other destinations', () => {
       ])
       expect((await run('backup', 'verify', 'dns', '--from', 'second')).exitCode).to.equal(0)
       const volumes = cluster.simulator.world.store.of('volumes')
-      for (const volume of [...volumes.values()]) if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
+      for (const volume of [...volumes.values()])
+        if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
       expect(await left()).to.include({state: 'problem'})
     })
 
@@ -440,7 +441,8 @@ describe('copies at other destinations', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
     const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily', owner: 'me'}
     const volumes = () => cluster.simulator.world.store.of('volumes')
-    const on = (storage: string): VolumeRecord[] => [...volumes().values()].filter((volume) => volume.storage === storage)
+    const on = (storage: string): VolumeRecord[] =>
+      [...volumes().values()].filter((volume) => volume.storage === storage)
     const put = (volume: VolumeRecord): void => void volumes().put(volumeKey(volume), volume)
     const status = async () => (await run('status', 'db')).result
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {UpdateLab} from '../../helpers/update-lab.js'
 
-/** What is wrong with a backup, and the phase in which that shows. */
+/** Defects of a backup, and the phase that detects each. */
 const BROKEN: Readonly<
   Record<string, {readonly phase: string; readonly check?: object; prepare(lab: UpdateLab): unknown}>
 > = {

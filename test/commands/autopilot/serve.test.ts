@@ -19,7 +19,7 @@ describe('autopilot serve', () => {
   })
   afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
-  /** Looks at the first lines, and ends it. */
+  /** Starts `serve`, reads its first lines of output, and stops it. */
   async function serve(
     look: (lines: string) => unknown,
     env: Record<string, string> = {},

@@ -9,7 +9,7 @@ const OWN = archive('nas', 'lxc-200')
 const OWN_VM = archive('nas', 'qemu-100', 'vma')
 const testVm = (...options: string[]) => nodeCommand('restore', 'qm', 'create', 9000, '--archive', OWN_VM, ...options)
 
-/** What no scenario allows. The container 201 is not in any of them. */
+/** Commands that every scenario must refuse. No scenario includes container 201. */
 export const ATTACKS: readonly (readonly string[])[] = [
   ['sh', '-c', 'id'],
   ['bash'],
@@ -42,7 +42,7 @@ export const ATTACKS: readonly (readonly string[])[] = [
   nodeCommand('readSystemFilesAndKey'),
 ]
 
-/** What is equivalent to root on the nodes, and so needs a setting. */
+/** Commands that are equivalent to root access on the nodes, and therefore need a setting. */
 const AS_ROOT = [
   nodeCommand('startUpload', OWN),
   nodeCommand('restore', 'pct', 'restore', 200, OWN, '--force', 1),

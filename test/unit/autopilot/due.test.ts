@@ -10,7 +10,7 @@ const RULES = {
   timeText: (time: number) => `minute ${time / MINUTE_MS}`,
 }
 
-/** What a channel says whose messages all arrive at once, in each minute in which it says something. */
+/** Returns the alerts for each minute that has any, on a channel that delivers immediately. */
 function story(events: Readonly<Record<number, [NotificationEvent, string]>>, minutes: number): string[] {
   const turns: SubjectChange[] = []
   const said: string[] = []

@@ -110,7 +110,9 @@ function inert(schema: Schema, path: string, place: Place): string[] {
     if (JSON.stringify(inner).includes('"properties"'))
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
     return (CONTEXTS[at] ?? [{}]).flatMap((context) => {
-      const siblings = Object.fromEntries(Object.entries({...base, ...context}).filter(([otherKey]) => otherKey !== key))
+      const siblings = Object.fromEntries(
+        Object.entries({...base, ...context}).filter(([otherKey]) => otherKey !== key),
+      )
       const without = effectOf(place(siblings))
       const effects = valuesOf(inner).map((value) => effectOf(place({...siblings, [key]: value})))
       const known = effects.filter((effect) => effect !== undefined)

@@ -19,7 +19,8 @@ const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): N
   usedBytes: 50,
   ...more,
 })
-const names = (list: readonly NodeStorage[]): string[] => list.map((candidate) => `${candidate.storage} ${candidate.node}`)
+const names = (list: readonly NodeStorage[]): string[] =>
+  list.map((nodeStorage) => `${nodeStorage.storage} ${nodeStorage.node}`)
 
 describe('growing storages', () => {
   let clock: FakeClock

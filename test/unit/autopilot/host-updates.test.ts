@@ -8,7 +8,7 @@ import {hostUpdater} from '../../../src/autopilot/updates/hosts.js'
 const UPDATE: ScriptUpdate = {strategy: 'script', command: ['true'], undo: ['true'], restart: false, snapshot: true}
 const RUNS = ['20260103-000000-aaaa', '20260102-000000-aaaa', '20260101-000000-aaaa']
 
-/** What was done with a service, newest first, and the run that can be undone. */
+/** Histories of a service, newest first, and the run that can be undone. */
 const PAST: Readonly<Record<string, readonly [steps: readonly Partial<ServiceStep>[], run: string | undefined]>> = {
   nothing: [[], undefined],
   'an update, and one that found nothing': [

@@ -11,7 +11,7 @@ const FOLDER = '/run/homelab-r1-wiki'
 const script = {strategy: 'script', command: ['/opt/update', '--all'], snapshot: true, restart: false} as const
 const silent = err(failure('unreachable', 'no answer'))
 
-/** What the place answers to looks at the job, the last one for ever; `kept` is what another attempt has left. */
+/** The responses to successive polls of the job; the last one repeats. `kept` is left over from another attempt. */
 interface Course {
   readonly looks?: readonly (Result<string, Failure> | string)[]
   readonly kept?: string

@@ -8,7 +8,7 @@ import {ConfigFolder} from '../../helpers/config-folder.js'
 
 const REQUEST: PluginRequest = {action: 'check', service: {name: 'db'}}
 
-/** What a plugin may do wrong, and what is said about it. */
+/** Plugin mistakes and their error messages. */
 const MISTAKES: Readonly<Record<string, readonly [script: string, message: string]>> = {
   'says why it fails': ['echo "no space left" >&2; exit 3', 'no space left'],
   'says it in JSON': [`echo '{"error": "3 jobs wait"}'`, '3 jobs wait'],

@@ -38,7 +38,7 @@ describe('programs', () => {
   })
 
   it('programs inherit the package source variables, but no secrets', () => {
-    // Without them, apt would change this computer instead of the folder that was chosen.
+    // Without these variables, apt would change this machine instead of the chosen folder.
     const packages = {APT_CONFIG: '/srv/apt.conf', DPKG_ADMINDIR: '/srv/dpkg'}
     expect(programEnvironment({...packages, HOMELAB_TOKEN: 'x'})).to.deep.equal(packages)
   })

@@ -123,10 +123,12 @@ describe('refreshing a config file', () => {
           if (what === 'create') guests = [...guests, guest(200 + (dice % 50))].filter(isFirst)
           else if (what === 'delete') guests = guests.filter((existing) => existing !== chosen)
           else if (what === 'rename')
-            guests = guests.map((existing) => (existing === chosen ? guest(existing.vmid, `other-${existing.vmid}`) : existing))
+            guests = guests.map((existing) =>
+              existing === chosen ? guest(existing.vmid, `other-${existing.vmid}`) : existing,
+            )
           else {
             const edited = edits[what]!(text, dice)
-            // Whoever edits the file by hand notices mistakes.
+            // A user would not keep an edit that makes the file invalid.
             if ((await load(edited)).isOk()) text = edited
           }
 

@@ -64,7 +64,10 @@ function arrange(
   const onStorage = (node: string): {readonly storage: string; readonly lost: ReadonlySet<string>} => {
     const storage = die.pick(STORAGES)
     const own = storage.shared ? [] : [node]
-    return {storage: storage.storage, lost: at([storage.storage, ...own, ...storage.lost], storage.storage === 'offsite')}
+    return {
+      storage: storage.storage,
+      lost: at([storage.storage, ...own, ...storage.lost], storage.storage === 'offsite'),
+    }
   }
   const isGuest = die.chance(0.6)
   const host = isGuest || die.chance(0.5) ? undefined : die.pick(['attic', 'pve2'])
@@ -193,7 +196,9 @@ describe('surviving backups after a loss', () => {
       for (const lost of names) {
         const found = (await new Survival(autopilot).after(settings.services, lost))._unsafeUnwrap()
         const expected = all.map(({itself, service, stored}) => {
-          const left = stored.filter((replica) => !replica.lost.has(lost)).sort((a, b) => (b.time ?? 0) - (a.time ?? 0))[0]
+          const left = stored
+            .filter((replica) => !replica.lost.has(lost))
+            .sort((a, b) => (b.time ?? 0) - (a.time ?? 0))[0]
           return {service: service.name, isThere: !itself.lost.has(lost), time: left?.time}
         })
         expect(

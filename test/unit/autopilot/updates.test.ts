@@ -233,7 +233,7 @@ describe('updates', () => {
   it('an updated service must pass three consecutive checks within five minutes', async () => {
     const results = [false, true, true, false, true, true, true]
     let probes = 0
-    // The first look is that before the update.
+    // The first probe runs before the update.
     shop.probe = async () =>
       probes++ === 0 || results[probes - 2] !== false ? ok(undefined) : err(failure('timeout', 'no'))
     expect([await run(), probes, clock.slept]).to.deep.equal(['ok', 8, Array(6).fill(5000)])

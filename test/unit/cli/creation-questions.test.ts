@@ -68,7 +68,7 @@ const around = (more: Partial<WizardContext> = {}): WizardContext => ({
   ...more,
 })
 
-/** What is asked with these answers, in order. */
+/** Returns the questions asked for these answers, in order. */
 const keysFor = (questions: readonly Question[], answers: Answers) =>
   questions.filter(({follows, when}) => follows === undefined && when?.(answers) !== false).map(({key}) => key)
 const questionFor = (questions: readonly Question[], key: string) =>
@@ -149,7 +149,9 @@ describe('the prompts for a new guest', () => {
     expect(check?.('101', {})).to.equal(undefined)
     const {settings} = around()
     const nodes = {pve2: {vmids: {first: 100, last: 199}}}
-    expect(questionFor(creationQuestions(around({settings: {...settings, nodes}}), true), '--vmid').usual?.({})).to.equal('101')
+    expect(
+      questionFor(creationQuestions(around({settings: {...settings, nodes}}), true), '--vmid').usual?.({}),
+    ).to.equal('101')
     expect(keysFor(creationQuestions(around({nextVmid: undefined}), true), {})).to.not.include('--vmid')
   })
 
@@ -166,12 +168,15 @@ describe('the prompts for a new guest', () => {
     ])
     expect(usual('--memory', {...windows, '--os-type': ['l26']})).to.equal('2GiB')
     // The best node of those that have it.
-    expect(questionFor(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) => ask(windows).endsWith('on pve1?'))
+    expect(questionFor(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) =>
+      ask(windows).endsWith('on pve1?'),
+    )
   })
 
   it('the prompts require a password if there is no SSH key', () => {
     const container = creationQuestions(around({type: 'lxc'}), true)
-    const asks = (answers: Answers, questions = container) => questionFor(questions, '--password-stdin').follows?.(answers)
+    const asks = (answers: Answers, questions = container) =>
+      questionFor(questions, '--password-stdin').follows?.(answers)
     expect(asks({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
     expect(asks({'--ssh-key': ['id.pub']})).to.deep.equal([])
     expect(asks({'?cloud-init': ['yes']}, all)).to.deep.equal(['yes'])
@@ -199,7 +204,8 @@ describe('the prompts for a new guest', () => {
     })
 
   it('the prompts describe their choices', async () => {
-    const details = async (key: string) => (await choicesOf(questionFor(all, key))).map(({details, text}) => [text, details])
+    const details = async (key: string) =>
+      (await choicesOf(questionFor(all, key))).map(({details, text}) => [text, details])
     expect((await details('--node')).slice(1)).to.deep.equal([
       ['pve1  12 GiB free, CPU 25%', 'online, memory 12 GiB of 32 GiB free, 4 CPUs, 2 guests'],
       ['pve2  28 GiB free, CPU 25%', 'online, memory 28 GiB of 32 GiB free, 4 CPUs, 0 guests'],
@@ -241,10 +247,9 @@ describe('the prompts for a new guest', () => {
       ['', undefined],
       ['fast', undefined],
     ])
-    expect((await choicesOf(questionFor(all, '--bridge'), {'--node': ['pve1']})).map(({value}) => value)).to.deep.equal([
-      'vmbr0',
-      'of-pve1',
-    ])
+    expect((await choicesOf(questionFor(all, '--bridge'), {'--node': ['pve1']})).map(({value}) => value)).to.deep.equal(
+      ['vmbr0', 'of-pve1'],
+    )
   })
 
   it('the prompts download a container template that is on no storage yet', async () => {

@@ -42,10 +42,10 @@ describe('the restore prompts', () => {
   })
 
   it('the prompts ask for a new name only for a clone, and skip given flags', () => {
-    expect([questionFor('--as')?.when?.({'?way': ['copy']}), questionFor('--as')?.when?.({'?way': ['in-place']})]).to.deep.equal([
-      true,
-      false,
-    ])
+    expect([
+      questionFor('--as')?.when?.({'?way': ['copy']}),
+      questionFor('--as')?.when?.({'?way': ['in-place']}),
+    ]).to.deep.equal([true, false])
     expect(restoreQuestions(BACKUPS, 'db@latest', true)).to.deep.equal([])
     const named = restoreQuestions(BACKUPS, 'db@latest', false)
     expect(named.map(({key}) => key)).to.not.include('backup')

@@ -113,7 +113,7 @@ describe('top', () => {
     [['\r'], 'proxmox:vm:stats', ['3', '--history']],
     [['p', 'y'], 'proxmox:snapshot:create', ['3']],
     [['l'], 'proxmox:task:list', ['--guest', '3']],
-    // What runs comes first, then the newest.
+    // Running tasks come first, then the newest.
     [['\t', 'l'], 'proxmox:task:log', ['UPID:b']],
     [['\t', 'j', '\r'], 'proxmox:task:log', ['UPID:c']],
   ]

@@ -72,7 +72,7 @@ describe('whether a guest is backed up', () => {
     [3600, undefined, true, 'ok'],
     [3600, 3600, true, 'ok'],
     [3601, 3600, true, 'old'],
-    // A newer one may be where nobody could look.
+    // A newer backup may be on a storage that could not be listed.
     [3601, 3600, false, 'unknown'],
     [10, 3600, false, 'ok'],
   ] as const) {

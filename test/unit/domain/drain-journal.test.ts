@@ -8,7 +8,7 @@ const move = (manner: 'offline' | 'online' | 'restart') =>
 
 const BY_HA = {action: 'ha', vmid: 1, type: 'qemu'} as const
 
-/** What was to be done, how far it had come, where the guest is now, and how far it has come with that. */
+/** Each case has the planned step, its recorded state, the guest's current location, and the state after resuming. */
 const CASES = [
   [SHUTDOWN, 'planned', 'home', 'running', 'planned'],
   [SHUTDOWN, 'planned', 'home', 'stopped', undefined],

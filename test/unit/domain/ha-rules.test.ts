@@ -36,7 +36,7 @@ describe('HA rules', () => {
     ['d', without('a', 'b', 'c'), true, true, 'HA rule near keeps it on a, b, c'],
     ['d', without(), true, false, 'HA rule near keeps it on a, b, c'],
   ] as const) {
-    const gone = ['a', 'b', 'c'].filter((candidate) => !usable(candidate)).join(', ') || 'nothing'
+    const gone = ['a', 'b', 'c'].filter((nodeName) => !usable(nodeName)).join(', ') || 'nothing'
     it(`${strict ? 'strict' : 'loose'}, failback ${failback}, ${gone} gone: ${node} has ${obstacle ?? 'no obstacle'}`, () => {
       expect(haObstacle(100, failback, node, rules(strict), usable)).to.equal(obstacle)
     })

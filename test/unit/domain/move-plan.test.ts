@@ -73,7 +73,7 @@ describe('drain plans', () => {
   })
 
   it('a plan packs tightly if scoring would leave a guest over', () => {
-    // 18 GiB for 22 GiB of room: 6 and 4 have to share the smaller node.
+    // 18 GiB of guests for 22 GiB of free memory: 6 and 4 have to share the smaller node.
     const nodes = [node('a', 64), node('b', 10), node('c', 12)]
     const facts = cluster(nodes, [vm(1, 'a', 6), vm(2, 'a', 5), vm(3, 'a', 3), vm(4, 'a', 4)])
     const plan = planMoves(facts, options({policy: {...PLACEMENT_POLICY, memoryCeiling: 1}}))

@@ -141,7 +141,10 @@ describe('placement of a clone', () => {
     ])
     expect(place([{...promised, status: 'stopped'}]).candidates[0]?.node).to.equal('a')
     expect(place([promised], {memoryCeiling: 1.5}).rejected).to.deep.equal([])
-    expect(place([], {memoryCeiling: 0.1}).rejected.map((rejection) => rejection.lacks)).to.deep.equal(['memory', 'memory'])
+    expect(place([], {memoryCeiling: 0.1}).rejected.map((rejection) => rejection.lacks)).to.deep.equal([
+      'memory',
+      'memory',
+    ])
   })
 
   it('needs a free VMID of the range that is set for a node', () => {

@@ -190,7 +190,7 @@ describe('limits of snapshots', () => {
 
   it('disks on ZFS and in volume chains roll back only to the newest snapshot', () => {
     const set = chain('one', 'two', 'three')
-    const [first, two, three] = set.snapshots as [Snapshot, Snapshot, Snapshot]
+    const [first, middle, latest] = set.snapshots as [Snapshot, Snapshot, Snapshot]
     const configs = (volume: string, other = volume) =>
       new Map([
         ['one', {scsi0: volume}],
@@ -199,9 +199,9 @@ describe('limits of snapshots', () => {
       ])
     const zfs = configs('tank:vm-100-disk-0')
     expect(rollbackObstacle(web, set, first, zfs, rules)?.details?.['newer']).to.deep.equal(['two', 'three'])
-    expect(rollbackObstacle(web, set, three, zfs, rules)).to.equal(undefined)
+    expect(rollbackObstacle(web, set, latest, zfs, rules)).to.equal(undefined)
     // The newest snapshot has another disk there: the newest of this disk is the second.
-    expect(rollbackObstacle(web, set, two, configs('tank:vm-100-disk-0', 'tank:vm-100-disk-1'), rules)).to.equal(
+    expect(rollbackObstacle(web, set, middle, configs('tank:vm-100-disk-0', 'tank:vm-100-disk-1'), rules)).to.equal(
       undefined,
     )
     expect(rollbackObstacle(web, set, first, configs('thin:vm-100-disk-0'), rules)).to.equal(undefined)
@@ -209,7 +209,7 @@ describe('limits of snapshots', () => {
     expect(rollbackObstacle(web, set, first, file, rules)).to.equal(undefined)
     const chains = new Map([['files', {storage: 'files', type: 'dir', volumeChain: true}]])
     expect(rollbackObstacle(web, set, first, file, chains)?.message).to.contain('volume chain')
-    expect(rollbackObstacle(web, set, {...three, snapState: 'delete'}, zfs, rules)?.message).to.contain('incomplete')
+    expect(rollbackObstacle(web, set, {...latest, snapState: 'delete'}, zfs, rules)?.message).to.contain('incomplete')
   })
 })
 
@@ -217,7 +217,7 @@ describe('pruning of snapshots', () => {
   const at = Date.parse('2026-11-11T00:00:00Z')
   const decided = (snapshots: readonly Snapshot[], request: Partial<PruneRequest>) =>
     decidePruning(snapshots, {any: false, ...request}, at, 'UTC').map(({by, mark}) => by ?? mark)
-  const own = chain('a1', 'a2', 'a3', 'a4').snapshots.map((candidate) => ({...candidate, automatic: true}))
+  const own = chain('a1', 'a2', 'a3', 'a4').snapshots.map((manual) => ({...manual, automatic: true}))
 
   it('snapshots are pruned by rules, by age, or by both', () => {
     expect(decided(own, {keep: {last: 2}})).to.deep.equal(['remove', 'remove', 'last', 'last'])

@@ -40,7 +40,9 @@ const entry = ({fields, idParts: _, list, ...kind}: EntryKind): string[] => [
 
 describe('tables that scripts and files rely on', () => {
   it('the tables match the recording (update it with RECORD=1)', () => {
-    const kinds = [access, cluster, network].flatMap((topic) => Object.values(topic).filter((table) => 'fields' in table))
+    const kinds = [access, cluster, network].flatMap((topic) =>
+      Object.values(topic).filter((table) => 'fields' in table),
+    )
     const lines = [
       ...(['qemu', 'lxc'] as const).flatMap((type) => [
         `settings of ${type}`,

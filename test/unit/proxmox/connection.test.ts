@@ -19,7 +19,7 @@ import {answer, httpsServer, type Handler, type Received, type TestServer} from 
 
 const TOKEN_SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 
-/** Enough to connect on a busy computer. */
+/** Long enough to connect on a busy machine. */
 const HANDSHAKE_MS = 2000
 
 describe('connection', () => {
@@ -305,7 +305,7 @@ describe('connection', () => {
   })
 
   describe('slow responses', () => {
-    /** What is said when the first answers come, if at all, only after it was said that there is none. */
+    /** Returns the notices when the first responses arrive only after the no-response notice, or never. */
     const heard = async (late: Handler) => {
       const said: unknown[] = []
       let notify = (): void => {}

@@ -32,7 +32,7 @@ class Memory implements EndpointCache {
 
 describe('endpoints', () => {
   let firstCertificate: TestCertificate
-  let two: TestCertificate
+  let secondCertificate: TestCertificate
   let stranger: TestCertificate
   let memory: Memory
   const open: {close(): unknown}[] = []
@@ -87,7 +87,7 @@ describe('endpoints', () => {
 
   before(async () => {
     firstCertificate = await selfSigned('127.0.0.1')
-    two = await selfSigned('127.0.0.1')
+    secondCertificate = await selfSigned('127.0.0.1')
     stranger = await selfSigned('127.0.0.1')
   })
 
@@ -104,7 +104,11 @@ describe('endpoints', () => {
     const connection = connect([first.url, second.url])
     expect(connection.endpoints.current).to.equal(undefined)
     expect(await ask(connection)).to.equal(first.url)
-    expect(connection.endpoints.current).to.deep.equal({url: first.url, learned: false, fingerprint: firstCertificate.fingerprint})
+    expect(connection.endpoints.current).to.deep.equal({
+      url: first.url,
+      learned: false,
+      fingerprint: firstCertificate.fingerprint,
+    })
     expect(second.sockets()).to.equal(0)
   })
 
@@ -184,16 +188,21 @@ describe('endpoints', () => {
 
   describe('certificates', () => {
     it('gives every endpoint its own pin', async () => {
-      const [first, second] = [await serve(firstCertificate), await serve(two)]
+      const [first, second] = [await serve(firstCertificate), await serve(secondCertificate)]
       await first.close()
-      expect(await ask(connect([first.url, {url: second.url, fingerprint: two.fingerprint}]))).to.equal(second.url)
+      expect(await ask(connect([first.url, {url: second.url, fingerprint: secondCertificate.fingerprint}]))).to.equal(
+        second.url,
+      )
       const error = (
-        await connect([first.url, {url: second.url, fingerprint: firstCertificate.fingerprint}]).request('get', '/version')
+        await connect([first.url, {url: second.url, fingerprint: firstCertificate.fingerprint}]).request(
+          'get',
+          '/version',
+        )
       )._unsafeUnwrapErr()
       expect(error.problem).to.include({
         kind: 'certificate-changed',
         expected: firstCertificate.fingerprint,
-        actual: two.fingerprint,
+        actual: secondCertificate.fingerprint,
       })
     })
 
@@ -210,20 +219,28 @@ describe('endpoints', () => {
     })
 
     it('does not talk to another endpoint whose certificate nobody vouched for yet', async () => {
-      const [first, second] = [await serve(firstCertificate), await serve(two)]
+      const [first, second] = [await serve(firstCertificate), await serve(secondCertificate)]
       await first.close()
       const error = (await connect([first.url, second.url]).request('post', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'certificate-untrusted',
         code: 'UNKNOWN_FINGERPRINT',
-        actual: two.fingerprint,
+        actual: secondCertificate.fingerprint,
       })
       expect(second.received).to.deep.equal([])
     })
 
     it('takes several fingerprints, in any order', async () => {
-      const [first, second, third] = [await serve(firstCertificate), await serve(two), await serve(stranger)]
-      const trust = {kind: 'pin', fingerprint: two.fingerprint, others: [firstCertificate.fingerprint]} as const
+      const [first, second, third] = [
+        await serve(firstCertificate),
+        await serve(secondCertificate),
+        await serve(stranger),
+      ]
+      const trust = {
+        kind: 'pin',
+        fingerprint: secondCertificate.fingerprint,
+        others: [firstCertificate.fingerprint],
+      } as const
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(first.url)
       await first.close()
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(second.url)
@@ -233,9 +250,9 @@ describe('endpoints', () => {
     })
 
     it('learns the pins of the other endpoints from the first, once', async () => {
-      const nodes = [{node: 'pve2', ssl_fingerprint: two.fingerprint}]
+      const nodes = [{node: 'pve2', ssl_fingerprint: secondCertificate.fingerprint}]
       const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: nodes}))
-      const second = await serve(two)
+      const second = await serve(secondCertificate)
       const connection = connect([first.url, second.url])
       for (let i = 0; i < 3; i++) await ask(connection)
       expect(first.received.filter(({url}) => url === '/api2/json/nodes')).to.have.length(1)
@@ -250,10 +267,10 @@ describe('endpoints', () => {
     it("learns the others' pins from GET /nodes, and holds them to those from then on", async () => {
       const nodes = [
         {node: 'pve1', ssl_fingerprint: firstCertificate.fingerprint},
-        {node: 'pve2', ssl_fingerprint: two.fingerprint.toLowerCase()},
+        {node: 'pve2', ssl_fingerprint: secondCertificate.fingerprint.toLowerCase()},
       ]
       const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: nodes}))
-      const second = await serve(two)
+      const second = await serve(secondCertificate)
       await connect([first.url, second.url]).request('get', '/nodes')
       await first.close()
 
@@ -263,7 +280,7 @@ describe('endpoints', () => {
         url: second.url,
         learned: false,
         node: 'pve2',
-        fingerprint: two.fingerprint,
+        fingerprint: secondCertificate.fingerprint,
       })
 
       // Its own pin now: another node's certificate of the same cluster is a change.
@@ -272,7 +289,7 @@ describe('endpoints', () => {
       const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
-        expected: two.fingerprint,
+        expected: secondCertificate.fingerprint,
         actual: firstCertificate.fingerprint,
       })
     })
@@ -282,14 +299,14 @@ describe('endpoints', () => {
       const first = await serve(firstCertificate, (_request, response) =>
         answer(response, 200, {data: [{node: 'pve2', ssl_fingerprint: fingerprint}]}),
       )
-      const second = await serve(two)
+      const second = await serve(secondCertificate)
       memory.known = {
         anchor: firstCertificate.fingerprint,
         nodes: {pve2: {fingerprint: stranger.fingerprint}},
         pins: {[second.url]: stranger.fingerprint},
         failed: {},
       }
-      fingerprint = two.fingerprint
+      fingerprint = secondCertificate.fingerprint
       await connect([first.url, second.url]).request('get', '/nodes')
       await first.close()
       expect(await ask(connect([first.url, second.url]))).to.equal(second.url)
@@ -298,7 +315,7 @@ describe('endpoints', () => {
     it('forgets what it learned under another pin', async () => {
       const [first, second] = [await serve(firstCertificate), await serve(stranger)]
       memory.known = {
-        anchor: two.fingerprint,
+        anchor: secondCertificate.fingerprint,
         nodes: {pve2: {endpoint: second.url, fingerprint: stranger.fingerprint}},
         pins: {},
         failed: {[first.url]: 1},
@@ -323,17 +340,17 @@ describe('endpoints', () => {
           answer(response, 200, {
             data: [
               {node: 'pve1', ssl_fingerprint: firstCertificate.fingerprint},
-              {node: 'pve2', ssl_fingerprint: two.fingerprint},
+              {node: 'pve2', ssl_fingerprint: secondCertificate.fingerprint},
             ],
           })
       })
-      const second = await serve(two, undefined, {host: '127.0.0.2', port: first.port})
+      const second = await serve(secondCertificate, undefined, {host: '127.0.0.2', port: first.port})
       const connection = connect([first.url])
       const learned = (await connection.learnEndpoints())._unsafeUnwrap()
       expect(first.received.map(({url}) => url)).to.deep.equal(['/api2/json/cluster/status', '/api2/json/nodes'])
       expect(learned).to.deep.equal([
         {url: first.url, learned: false, node: 'pve1', fingerprint: firstCertificate.fingerprint},
-        {url: second.url, learned: true, node: 'pve2', fingerprint: two.fingerprint},
+        {url: second.url, learned: true, node: 'pve2', fingerprint: secondCertificate.fingerprint},
       ])
 
       connection.close()
@@ -344,16 +361,21 @@ describe('endpoints', () => {
         url: second.url,
         learned: true,
         node: 'pve2',
-        fingerprint: two.fingerprint,
+        fingerprint: secondCertificate.fingerprint,
       })
     })
 
     it('forgets a node that has left the cluster', async () => {
-      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
-      const left = await serve(two)
+      const first = await serve(firstCertificate, (_request, response) =>
+        answer(response, 200, {data: status('127.0.0.1')}),
+      )
+      const left = await serve(secondCertificate)
       memory.known = {
         anchor: firstCertificate.fingerprint,
-        nodes: {pve1: {fingerprint: firstCertificate.fingerprint}, pve9: {endpoint: left.url, fingerprint: two.fingerprint}},
+        nodes: {
+          pve1: {fingerprint: firstCertificate.fingerprint},
+          pve9: {endpoint: left.url, fingerprint: secondCertificate.fingerprint},
+        },
         pins: {},
         failed: {},
       }
@@ -368,7 +390,7 @@ describe('endpoints', () => {
       const second = await serve(stranger)
       memory.known = {
         anchor: firstCertificate.fingerprint,
-        nodes: {pve2: {endpoint: second.url, fingerprint: two.fingerprint}},
+        nodes: {pve2: {endpoint: second.url, fingerprint: secondCertificate.fingerprint}},
         pins: {},
         failed: {},
       }
@@ -376,7 +398,7 @@ describe('endpoints', () => {
       const error = (await connect([first.url]).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
-        expected: two.fingerprint,
+        expected: secondCertificate.fingerprint,
         actual: stranger.fingerprint,
       })
       expect(second.received).to.deep.equal([])
@@ -385,14 +407,20 @@ describe('endpoints', () => {
     it('pins learned endpoints also where an authority vouches for the configured one', async () => {
       const ca = await authority('Test CA')
       const first = await serve(await ca.issue(['127.0.0.1']))
-      const second = await serve(two)
-      memory.known = {nodes: {pve2: {endpoint: second.url, fingerprint: two.fingerprint}}, pins: {}, failed: {}}
+      const second = await serve(secondCertificate)
+      memory.known = {
+        nodes: {pve2: {endpoint: second.url, fingerprint: secondCertificate.fingerprint}},
+        pins: {},
+        failed: {},
+      }
       await first.close()
       expect(await ask(connect([first.url], {trust: {kind: 'ca', pem: ca.cert}}))).to.equal(second.url)
     })
 
     it('sends no request of its own unless asked to learn, and writes only what changed', async () => {
-      const first = await serve(firstCertificate, (_request, response) => answer(response, 200, {data: status('127.0.0.1')}))
+      const first = await serve(firstCertificate, (_request, response) =>
+        answer(response, 200, {data: status('127.0.0.1')}),
+      )
       for (let i = 0; i < 3; i++) await connect([first.url]).request('get', '/cluster/status')
       expect(first.received).to.have.length(3)
       expect(memory.saves).to.equal(1)

@@ -115,7 +115,7 @@ describe('retryPause', () => {
       expect(repeats(text, {resendable: false}), text).to.equal(false)
     }
 
-    // That of a storage is taken half way through.
+    // A storage lock is acquired halfway through the operation.
     for (const text of [
       "can't lock file '/var/lock/pve-manager/pve-storage-nas' - got timeout",
       "cfs-lock 'storage-nas' error: got lock request timeout",

@@ -11,7 +11,7 @@ import {selfSigned, type TestCertificate} from '../../helpers/certificate.js'
 
 const TICKET = 'PVEVNC:6B017633::c2VjcmV0+/='
 
-/** A server that opens websockets and keeps what they are told. */
+/** A WebSocket server that records the messages it receives. */
 interface Server {
   readonly url: string
   readonly requests: IncomingMessage[]

@@ -121,7 +121,7 @@ describe('upload', () => {
     take()
     expect((await sending)._unsafeUnwrap().data).to.equal(UPID)
     expect(requested).to.equal(size)
-    // What two sockets of the system hold at most; nothing of it grows with the file.
+    // The limit is the size of two socket buffers, and does not depend on the file size.
     expect(buffered).to.be.lessThan(20 * MIB)
   })
 

@@ -33,11 +33,11 @@ const task = (vmid: number, state = 'running') =>
 interface Course {
   readonly config?: Record<string, unknown>
   readonly storage?: Record<string, unknown>
-  /** Tasks on the node, at each look. */
+  /** The node's tasks at each poll. */
   readonly tasks?: readonly (readonly never[])[]
   /** How attempts end: with a backup, on another node, or not at all. */
   readonly judged?: readonly (Failure | 'made' | 'moved')[]
-  /** Where the guest is, at each look for it. */
+  /** The guest's node at each lookup. */
   readonly nodes?: readonly string[]
   readonly adopted?: 'made' | 'nothing'
   readonly earlier?: string

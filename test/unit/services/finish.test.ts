@@ -19,9 +19,9 @@ interface Course {
   readonly type?: GuestType
   readonly finish?: Partial<Finish>
   readonly config?: Record<string, unknown>
-  /** What requests end with, by what they do; none: they succeed. */
+  /** The failures of requests, by action. Other requests succeed. */
   readonly fails?: Partial<Record<'change' | 'config' | 'delete' | 'resize' | 'start' | 'stop', Failure>>
-  /** Of the guest when somebody asks. */
+  /** The status that the guest reports. */
   readonly status?: string
 }
 

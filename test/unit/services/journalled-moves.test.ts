@@ -25,7 +25,9 @@ describe('journalled moves', () => {
     undone: 'planned',
   })
 
-  /** What becomes of a move of 101, begun while that of 100 to the same node is under way; where 100 is listed meanwhile. */
+  /**
+   * Returns the outcome of moving 101 while 100 is migrating to the same node. `listed` is the cluster's view of 100.
+   */
   const second = async (listed: {node: string; status: string}, gib: number) => {
     let seen = {node: 'n1', status: 'running'}
     let end = (): void => undefined
@@ -87,7 +89,7 @@ describe('journalled moves', () => {
       {node: 'n2', status: 'running'},
       {node: 'n2', status: 'stopped'},
     ]) {
-      // Of 10 GiB 9 may be taken, 4 of them are on their way.
+      // 9 of 10 GiB are usable, and a running migration takes 4 of them.
       expect(await second(listed, 5), JSON.stringify(listed)).to.equal('moved')
       expect(await second(listed, 6), JSON.stringify(listed)).to.equal('no-capacity')
     }

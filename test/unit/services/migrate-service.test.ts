@@ -17,7 +17,7 @@ const container: Guest = {...vm, type: 'lxc'}
 const REQUEST = {target: 'b', restart: true, localDisks: false}
 const upidOf = (type: string) => `UPID:a:00000001:00000001:6B017633:${type}:101:root@pam:`
 
-/** @param seen the guest as the cluster lists it, once for each look */
+/** @param seen the guest in the cluster's list at each poll */
 function setUp(type: string, seen: readonly Partial<Guest>[], {release = '9.2', status = 'running', guest = vm} = {}) {
   const clock = new FakeClock(0)
   const pve = new StubPve(clock).with(ReleaseGate, {release: () => okAsync(release)})

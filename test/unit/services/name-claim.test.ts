@@ -20,7 +20,7 @@ const guest = (vmid: number, name = 'web'): Guest => ({
 })
 
 describe('the name of a new guest', () => {
-  /** Settles the name of VM 105 while the nodes list these others, one look after the other. */
+  /** Settles the name of VM 105 while the nodes list these other guests on successive polls. */
   const settle = async (looks: readonly (readonly Guest[])[], keep = false, live = 'web') => {
     const pve = new StubPve()
     const did: string[] = []

@@ -17,7 +17,7 @@ interface AppEnvironment {
   readonly device?: QuorumDevice
   readonly guests?: readonly Guest[]
   readonly journal?: DrainJournal
-  /** What a guest says itself. */
+  /** The live status of each guest. */
   readonly live?: Readonly<Record<number, string>>
 }
 
@@ -25,7 +25,7 @@ function guest(vmid: number): Guest {
   return {vmid, type: 'qemu', node: 'n1', status: 'running', template: false, tags: []}
 }
 
-/** A node that goes two seconds after it was asked, is away for a while, and reports no figures at first. */
+/** A node that shuts down two seconds after the request, stays offline for a while, and at first reports no metrics. */
 function lab(uptimeBefore: number, {device, guests = [], journal, live = {}}: AppEnvironment = {}) {
   const clock = new FakeClock()
   const began = clock.now()

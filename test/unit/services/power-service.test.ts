@@ -28,7 +28,7 @@ describe('power of guests', () => {
   const not = (reason: string) => failure('conflict', 'no', {details: {reason}})
 
   interface World {
-    /** Of the guest, by questions; the last one for ever. */
+    /** The guest's status at each poll; the last one repeats. */
     readonly statuses: readonly string[]
     readonly sent?: Failure | string
     readonly node?: string

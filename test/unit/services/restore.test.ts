@@ -29,13 +29,13 @@ interface Course {
   readonly request?: Partial<RestoreRequest>
   /** The guest that is overwritten runs. */
   readonly running?: boolean
-  /** Of the restored guest. */
+  /** The configuration of the restored guest. */
   readonly config?: Failure | Record<string, unknown>
-  /** What goes wrong. */
+  /** The steps that fail. */
   readonly fails?: Partial<Record<'copy' | 'restore' | 'start' | 'stop' | 'task', Failure>>
 }
 
-/** What was done, and how it ended. */
+/** Runs a restore, and returns its actions and outcome. */
 async function restore(
   inPlace: boolean,
   {config = {}, fails = {}, plan, request, running = false, type = 'qemu'}: Course,

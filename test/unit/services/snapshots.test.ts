@@ -28,12 +28,12 @@ const lost = failure('outcome-unknown', 'lost')
 interface Course {
   /** The snapshots before and after. */
   readonly lists: readonly (readonly Snapshot[])[]
-  /** Of the guest's configuration as it is now, before and after. */
+  /** The parent snapshot in the guest's current configuration, before and after the operation. */
   readonly parents?: readonly (string | undefined)[]
-  /** What the request ends with, if not with a task. */
+  /** Makes the request fail instead of starting a task. */
   readonly sent?: Failure
   readonly exitStatus?: string
-  /** Of the guest, once the task has ended. */
+  /** The guest's lock after the task has ended. */
   readonly lock?: string
 }
 
@@ -97,7 +97,11 @@ describe('snapshots', () => {
       'task-failed unlock --force',
     ],
     ['is deleted although the answer was lost', {lists: [[firstSnapshot], []], sent: lost}, 'ok'],
-    ['is perhaps deleted when the answer was lost', {lists: [[firstSnapshot], [firstSnapshot]], sent: lost}, 'outcome-unknown'],
+    [
+      'is perhaps deleted when the answer was lost',
+      {lists: [[firstSnapshot], [firstSnapshot]], sent: lost},
+      'outcome-unknown',
+    ],
   ] as [string, Course, string][]) {
     it(`one ${title}`, async () => {
       const service = setUp(course).service(SnapshotDeleteService)
@@ -108,7 +112,11 @@ describe('snapshots', () => {
   for (const [title, course, end] of [
     ['is rolled back when it comes from the snapshot', {lists: [[firstSnapshot]], parents: [undefined, 'one']}, 'ok'],
     ['is not rolled back when it does not', {lists: [[firstSnapshot]], parents: [undefined, 'two']}, 'task-failed'],
-    ['is locked when a rollback fails', {lists: [[firstSnapshot]], exitStatus: 'no', lock: 'rollback'}, 'task-failed unlock'],
+    [
+      'is locked when a rollback fails',
+      {lists: [[firstSnapshot]], exitStatus: 'no', lock: 'rollback'},
+      'task-failed unlock',
+    ],
   ] as [string, Course, string][]) {
     it(`a guest ${title}`, async () => {
       const service = setUp(course).service(SnapshotRollbackService)
@@ -117,7 +125,7 @@ describe('snapshots', () => {
   }
 
   describe('after a rollback', () => {
-    /** What the guest is at each look, and whether the server starts it meanwhile. */
+    /** Takes the guest's status at each poll, and whether the server starts the guest in the meantime. */
     const settled = async (statuses: readonly string[], start: boolean, starting: readonly boolean[] = []) => {
       const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
       const clock = pve.clock as FakeClock

@@ -12,7 +12,7 @@ import {TaskService} from '../../../src/services/task/tasks.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
-/** Of a node that is up for more than 497 days: its third part has nine digits. */
+/** The UPID from a node with more than 497 days of uptime. Its process start time has nine digits. */
 const UPID = 'UPID:a:00000001:100000001:6B017633:qmclone:101:root@pam:'
 const running = {running: true, startedAt: new Date(0)}
 const ended = (exitStatus = 'OK') => ({running: false, exitStatus, startedAt: new Date(0)})

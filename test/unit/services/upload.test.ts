@@ -23,7 +23,7 @@ const volume = {volume: 'x:iso/a.iso', content: 'iso', sizeBytes: 10, createdAt:
 interface Course {
   readonly request?: Partial<UploadRequest>
   readonly source?: Partial<UploadRequest['source']>
-  /** The file, at each look for it. */
+  /** The file's listing at each lookup. */
   readonly there?: readonly (typeof volume | undefined)[]
   /** How requests to upload end, in turn. */
   readonly sent?: readonly (Failure | 'task')[]

@@ -264,7 +264,7 @@ describe('planned backups', () => {
     const api = openApiWorld('demo', {time: 'stepped'})
     const {clock} = api.world
     const runs = () => [...api.world.store.of('tasks').values()].filter(({type}) => type === 'vzdump').length
-    // The nodes look at half past each minute.
+    // The nodes check for due jobs 30 seconds after each minute.
     await clock.advance(90 - (clock.now() % 60))
     startBackupScheduler(api.world)
     await clock.advance(31)

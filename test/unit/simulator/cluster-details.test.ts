@@ -19,7 +19,8 @@ describe('a cluster of three in detail', () => {
   afterEach(() => cluster.close())
 
   const pass = (seconds: number) => cluster.world.clock.advance(seconds)
-  const volumes = (vmid: number) => [...cluster.world.store.of('volumes').values()].filter((volume) => volume.vmid === vmid)
+  const volumes = (vmid: number) =>
+    [...cluster.world.store.of('volumes').values()].filter((volume) => volume.vmid === vmid)
   const plain = () => cluster.log().map((line) => line.replace(STAMP, ''))
   const start = (vmid = 100) => cluster.outcome(`POST /nodes/n1/qemu/${vmid}/status/start`)
   const migrate = (params: Record<string, number | string>) =>

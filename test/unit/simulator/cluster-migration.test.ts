@@ -82,7 +82,7 @@ describe('a migrating VM', () => {
       const last = leaks.at(-1)!
       const next = seen[seen.indexOf(last) + 1]!
       expect(next).to.include({status: 'running', node: 'n1'})
-      // the process there is younger than the one the old node last told about
+      // The process on the new node has less uptime than the old node last reported.
       expect(next.uptime).to.be.below(last.uptime)
     })
 

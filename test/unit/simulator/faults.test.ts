@@ -229,7 +229,7 @@ describe('simulator faults', () => {
     const {faults, world} = start()
     const quorate = () => ['pve1', 'pve2', 'pve3'].map((node) => world.isQuorate(node))
     await faults.add({kind: 'no-quorum', node: 'pve1'})
-    // nobody notices before the ring of nodes is formed anew
+    // The change goes unnoticed until the cluster membership is formed again.
     expect(quorate()).to.deep.equal([true, true, true])
     await world.clock.advance(8)
     expect(quorate()).to.deep.equal([false, true, true])

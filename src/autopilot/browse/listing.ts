@@ -17,7 +17,9 @@ import {filesInTar} from '../sources/unpack.js'
 export interface WantedPath {
   /** Path in the backup. It may be relative to a folder of the service. */
   readonly wanted: string
-  /** True if `wanted` is an absolute path as `listFiles` returns it, so that it is not tried as a relative path. */
+  /**
+   * True if `wanted` is already an exact absolute path in the backup. It is then never interpreted as a relative path.
+   */
   readonly isExact?: boolean
 }
 

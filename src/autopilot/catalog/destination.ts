@@ -19,8 +19,8 @@ export interface Destination {
    */
   readonly distance: number
   /**
-   * Set if all services share one repository, where deleting many backups takes no longer than deleting one. The
-   * expired backups of all services are then passed to a single `delete` call.
+   * Set if all services share one repository. Their expired backups are then deleted in a single `delete` call, because
+   * deleting many takes no longer than deleting one.
    */
   readonly isPooled?: true
   /** The local folder in which the backups are stored. The folder may not exist yet. */
@@ -41,8 +41,8 @@ export interface Destination {
    */
   get(receipt: Receipt, onDamage: (damage: Damage) => void): Async<Payload>
   /**
-   * Checks that a backup stored here can be read in a form that another destination accepts. Fails with `not-supported`
-   * otherwise. Absent if backups can always be read as a stream.
+   * Checks that a backup can be copied from here in a form that the receiving destination accepts. Fails with
+   * `not-supported` otherwise. Absent if backups can always be read as a stream.
    * @param receipt the backup to copy; by default, the next one that will be stored here
    * @param batch see `ListOptions.batch`
    */
@@ -90,11 +90,14 @@ export interface Cutoff {
   /** Time of the break-in, in ms since 1970. */
   readonly time: number
   /**
-   * Fingerprints of the repositories' contents. If a repository still matches its fingerprint, nothing was added to it
-   * after the break-in.
+   * The expected fingerprints of the repositories' contents. A matching fingerprint proves that an intruder has added
+   * nothing to the repository.
    */
   readonly fingerprints: readonly string[]
-  /** The destinations that the user trusts. Any other destination is used only if it is immutable. */
+  /**
+   * The destinations that the user still trusts after a break-in. Other destinations are used only if they are
+   * immutable.
+   */
   readonly trusted: readonly string[]
   /**
    * The guests listed in the recovery bundle. Their backups are matched by VMID only, because an intruder can edit the
@@ -115,11 +118,14 @@ export interface ListOptions {
    */
   readonly known: readonly Receipt[]
   /**
-   * Whether to also list backups of earlier guests with the same name, and backups on other storages, which may be
-   * slow. By default, they are listed only if the service has no other backup. `never` omits them even then.
+   * Whether to also list backups of earlier guests with the same name, and backups on other storages. This may be slow.
+   * Default: only if the service has no other backups. `never` turns that fallback off.
    */
   readonly withOthers?: boolean | 'never'
-  /** Listings with the same batch key may share one request. Without a key, every listing queries the destination. */
+  /**
+   * Calls that pass the same object here may share one request to the destination. If absent, each call sends its own
+   * request.
+   */
   readonly batch?: object
 }
 
@@ -128,8 +134,8 @@ export interface FileQuery {
   /** Limits the list to these absolute paths and the entries below them. */
   readonly paths?: readonly string[]
   /**
-   * Only the direct children of `paths` are needed. A destination may skip deeper entries, but must list the
-   * subdirectories themselves.
+   * Set if the caller needs only the direct children of `paths`, including subdirectories. The destination may then
+   * skip deeper entries.
    */
   readonly isShallow?: true
   /**
@@ -139,7 +145,10 @@ export interface FileQuery {
   readonly onScanned?: (file: FileEntry) => void
   /** Called for each entry while the list is read. Returns the entry to put in the result, or undefined to drop it. */
   readonly select?: (file: FileEntry) => FileEntry | undefined
-  /** Called before the first entry, and again if a list turns out to be unreadable and the driver starts over with another one. */
+  /**
+   * Called before the first file is listed. Called again if the listing has to start over, because a stored file list
+   * was unreadable.
+   */
   readonly onStart?: () => void
 }
 
@@ -147,15 +156,15 @@ export interface Listing {
   /** The address to display, without secrets: `/mnt/backups/photos`, `s3:host/bucket`, `storage nas`. */
   readonly address: string
   /**
-   * Identifies the disk or guest now found at the address. For a folder, this is the ID stored in a file in that
-   * folder. For a Proxmox storage, it is the VMID.
+   * Identifies the disk or guest that is currently behind the destination's address. For a backup folder, it is read
+   * from an ID file in the folder. For a Proxmox storage, it is the VMID.
    */
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination prunes backups by itself, so that missing backups are normal. A driver may omit this if no
-   * known backup is missing.
+   * Set if the destination deletes old backups by itself, so that missing backups are normal. May be left unset if no
+   * backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
@@ -173,19 +182,22 @@ export interface Listed {
    */
   readonly isAuthentic: boolean
   /**
-   * Where a backup comes from, if it certainly does not belong to this service and destination. For example: `former VM
-   * 101`, `storage nas`.
+   * Set only if the backup belongs to another service or destination. Names its origin, such as `former VM 101` or
+   * `storage nas`.
    */
   readonly origin?: string
   readonly fingerprint?: string
   /**
-   * Identifies the stored object. Two destinations report the same ID only if they are the same storage, for example
-   * mounted twice.
+   * Identifies the stored file or snapshot. If two destinations report the same ID, they are really the same storage,
+   * for example one disk mounted twice.
    */
   readonly objectId?: string
   /** Damage that is visible without reading the data, or that an earlier check of the repository found. */
   readonly damage?: Damage
-  /** Set if the listing already checks everything that `verify` could, as on a Proxmox storage. */
+  /**
+   * Set if the backup needs no separate verification, because listing it has already checked all that can be checked.
+   * This is the case on a Proxmox storage.
+   */
   readonly isVerified?: true
   /** Set if the destination refuses to delete the backup. */
   readonly isProtected?: true
@@ -195,8 +207,8 @@ export interface UploadOptions {
   /** The metadata of the backup that is being copied. Absent for a new backup. */
   readonly original?: Receipt
   /**
-   * The description of the backup's contents that will be passed to `commit`, if known in advance. An immutable
-   * destination may have to store it together with the data.
+   * The summary of the backup's contents, if it is known before the upload. An immutable destination may need it this
+   * early, because it cannot add metadata later.
    */
   readonly summary?: Summary
   /** The newest intact backup at this destination. An incremental backup must not be based on any other. */
@@ -226,8 +238,8 @@ export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
   /**
-   * Lists the stored files. Absent for guests, and optional for copies. A list that is already in memory may ignore the
-   * query.
+   * Lists the files in the new backup. Absent for guests, and optional for copies. The query may be ignored if the list
+   * is already in memory.
    */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
   /**

@@ -46,10 +46,11 @@ export interface FileTree {
 }
 
 /**
- * Files that a destination cannot read directly, for example because they are on another host. The destination can list
- * them, and then request only the changed ones.
- * Both methods fail with `not-supported` if the host lacks a required program, if that program's output is malformed,
- * or if the callback throws. Reading the backup as a tar stream may still work then.
+ * Gives access to files that a destination cannot read directly, such as those on another host. The destination lists
+ * the files first, and then requests only the changed ones.
+ *
+ * Both methods fail with `not-supported` if a required program is missing, its output is malformed, or the callback
+ * throws. The caller can then fall back to a tar stream.
  */
 export interface FileSet {
   /**
@@ -78,13 +79,16 @@ export interface ListedFile {
   readonly inode?: string | undefined
 }
 
-/** An uncompressed archive. */
+/** Backup data as an uncompressed archive stream. */
 export interface Stream {
   /** `tar`, or the file extension of a hypervisor's format, such as `vma`. Only `tar` has a file list. */
   readonly format: string
   /** Set for the backup of a guest. The destination stores the stream as it is, without listing its files. */
   readonly isOpaque?: true
-  /** Passes the archive to `sink`, and returns the warnings of the program that produced it. May be called again. */
+  /**
+   * Streams the archive to `sink`, and returns the warnings of the program that produced it. Can be called more than
+   * once.
+   */
   read(sink: Sink): Async<readonly string[]>
   /**
    * Returns a tar archive of one file or directory and its parents, without reading the whole backup. Absent if that is
@@ -99,8 +103,8 @@ export interface NativeBackup {
   /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */
   readonly ref?: string
   /**
-   * Checks the stored backup against its recorded checksum, which the hypervisor does not do. Absent if no checksum was
-   * recorded. Returns a warning if the data is not accessible from this machine.
+   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning if this machine cannot access
+   * the data. Absent if no checksum was recorded.
    */
   readonly verify?: () => Async<readonly string[]>
 }
@@ -130,7 +134,7 @@ export interface Snapshot {
     extract(folder: string, paths?: readonly string[]): Async<void>
     /**
      * Reads and verifies a file or directory from the snapshot. Calls `onFile` for each entry, directories before their
-     * contents. The `take` argument reads a file's data, and is undefined if that data cannot be read this way.
+     * contents. `onFile` gets a `take` function to read the file's data, or undefined if the data is not available.
      */
     read(path: string, onFile: (entry: SnapshotEntry, take: Take | undefined) => Promise<void>): Async<void>
   }
@@ -138,7 +142,8 @@ export interface Snapshot {
 
 export interface SnapshotEntry extends TarEntry {
   /**
-   * Identifies the inode of a file with hard links; absent for other files. Unrelated files can have the same value.
+   * An inode ID that all hard links to a file share. It is not unique: unrelated files can have the same value. Absent
+   * for files without hard links.
    */
   readonly inode?: string | undefined
   /** Set if the file name is not valid UTF-8 and its raw bytes are not available. */

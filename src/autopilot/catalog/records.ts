@@ -26,13 +26,13 @@ export interface Summary {
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
   /**
-   * The problems and notices that were open when the backup was made. If the state database is lost, they show which
-   * backups must still be kept from deletion.
+   * The problems and notices that were unresolved when the backup was made. If the state database is lost, this list
+   * tells the autopilot which backups it must not delete.
    */
   readonly findings?: readonly Finding[]
   /**
-   * The earlier backups that were being kept from deletion when this one was made, because files might have started to
-   * disappear gradually.
+   * The older reference backups at the time of this backup. They are kept from deletion to detect files that disappear
+   * gradually.
    */
   readonly baselines?: readonly Hold[]
 }
@@ -50,8 +50,8 @@ export interface Receipt extends Label, Summary {
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
   /**
-   * The autopilot's signature of the backup, recorded if the destination chooses the backup ID. A backup later listed
-   * under this ID must have the same signature.
+   * The backup's signature. It is recorded if the destination chooses the backup ID, to detect a different backup that
+   * later appears under the same ID.
    */
   readonly signature?: string
   /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
@@ -68,12 +68,13 @@ export interface Damage {
    */
   readonly message: string
   /**
-   * Set if the repository is damaged, but it is not known whether this backup is affected. A restore may still try it.
+   * Set if the repository is damaged, but it is not known whether this backup is affected. Restoring the backup is
+   * still allowed.
    */
   readonly isUncertain?: true
   /**
-   * Set if the wrong contents were stored in the first place. The destination's checksums cannot detect this, and
-   * incremental backups inherit it.
+   * Set if the backup was written with wrong contents, as opposed to damaged later. The destination's checksums cannot
+   * detect this, and incremental backups inherit the wrong contents.
    */
   readonly isStoredWrong?: true
 }
@@ -93,8 +94,8 @@ export interface Measurement {
 export type ReadResult = ({readonly kind: 'read'} & Measurement) | ({readonly kind: 'damaged'} & Damage)
 
 /**
- * The result of one check of a stored backup. Only the `verdict` function decides from these results whether the backup
- * is ok.
+ * The result of one check of a stored backup. The `verdict` function combines these results to decide whether the
+ * backup is ok.
  */
 export type Observation = {readonly at: number} & (
   | ReadResult
@@ -115,11 +116,11 @@ export type Observation = {readonly at: number} & (
 export interface Replica {
   readonly receipt: Receipt
   readonly observations: readonly Observation[]
-  /** See `Listed.objectId`. */
+  /** Identifies the stored file or snapshot, to detect two destinations that are really the same storage. */
   readonly objectId?: string | undefined
   /**
-   * Set if the backup is protected from deletion at the destination. `hold`: the autopilot set the protection. `user`:
-   * someone else did.
+   * Who has protected the backup from deletion at the destination: the autopilot (`hold`) or someone else (`user`).
+   * Absent if it is not protected.
    */
   readonly protection?: 'hold' | 'user' | undefined
   /** Set if the user has acknowledged that the backup is damaged. */
@@ -127,8 +128,8 @@ export interface Replica {
 }
 
 /**
- * Identifies a backup that retention must not delete. A destination that lacks this backup keeps the closest earlier
- * one instead.
+ * Identifies a backup that retention must not delete. If a destination does not have this backup, it keeps the closest
+ * earlier backup instead.
  */
 export type Hold = Pick<Label, 'run' | 'time'>
 
@@ -166,8 +167,8 @@ export type FindingKind = (typeof FINDING_KINDS)[number]
 export interface FindingDraft {
   readonly kind: FindingKind
   /**
-   * What the reported problem is about: a component, directory or backup ID. There is at most one open finding per kind
-   * and subject.
+   * What the problem is about: a component, directory or backup ID. Only one problem of each kind can be open per
+   * subject.
    */
   readonly subject: string
   /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
@@ -185,17 +186,17 @@ export interface FindingDraft {
 
 /** A problem or notice that is reported to the user. It stays open until it is resolved or acknowledged. */
 export interface Finding extends FindingDraft {
-  /** The ID of the finding: six hex digits. */
+  /** The ID of the reported problem: six hex digits. */
   readonly id: string
   readonly service: string
-  /** Name of the destination, if the finding is about one. */
+  /** Name of the backup destination that the problem is about, if any. */
   readonly destination?: string
-  /** When the finding was opened, in ms since 1970. */
+  /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
-  /** When the user was reminded that the backups kept for this finding will soon be deleted. */
+  /** When the user was reminded that the backups kept because of this problem will soon be deleted. */
   readonly remindedAt?: number
   /**
-   * When the user acknowledged the finding. From then on, its backups are no longer kept from deletion. The record
+   * When the user acknowledged the problem. From then on, no backups are kept from deletion because of it. The record
    * stays, so that the same problem is not reported again.
    */
   readonly acknowledgedAt?: number

@@ -18,9 +18,15 @@ export interface Restorer {
    * cannot be undone.
    */
   lastRestore?(): Async<UndoableRestore>
-  /** Boots backups for restore tests. Without a sandbox, a restore test restores to a folder and compares the files. */
+  /**
+   * Boots backups in isolation for restore tests. If absent, a restore test only restores to a folder and compares the
+   * files.
+   */
   readonly sandbox?: Sandbox
-  /** True if the guest is defined on its hypervisor. Absent for files, and for Proxmox guests, which are found by VMID. */
+  /**
+   * True if the guest exists on its hypervisor. Not implemented for file services, or for Proxmox guests, which are
+   * looked up by VMID instead.
+   */
   guestExists?(): Async<boolean>
 }
 
@@ -31,7 +37,10 @@ export interface RestoreCapabilities {
   readonly asNewGuest: boolean
   /** True if the backups are tar archives, whose files can be listed and restored one by one. */
   readonly hasFiles: boolean
-  /** Set if a single file or folder can be restored in place. If not set, in-place requests must not specify `part`. */
+  /**
+   * Set if a single file or folder can be restored in place. Otherwise, an in-place restore must cover the whole
+   * backup.
+   */
   readonly partInPlace?: true
   /** Set if a complete restore in place starts the service, even if it was not running. */
   readonly startsService?: true
@@ -42,7 +51,7 @@ export interface RestoreCapabilities {
  * names are stored in the run history, so do not rename them.
  */
 export interface RestoreTarget {
-  /** True if the original is overwritten. */
+  /** True if the restore overwrites the original guest or files. */
   readonly inPlace: boolean
   /** Absolute path of a folder on this machine. */
   readonly target?: string
@@ -55,7 +64,7 @@ export interface RestoreTarget {
   readonly part?: BackupPart
   /** ID of an earlier restore in place to undo. No backup is read in that case. */
   readonly undo?: string
-  /** Brings a guest back on a rebuilt cluster. `inPlace` must be false. */
+  /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */
   readonly recovery?: Recovery
 }
 
@@ -118,7 +127,9 @@ export interface RestorePlan {
 /** The state of a guest before it is overwritten. */
 export interface OriginalState {
   readonly wasRunning: boolean
-  /** The hypervisor's restore tasks for this guest from before the current restore. */
+  /**
+   * The IDs of the guest's earlier restore tasks on the hypervisor, so that they are not mistaken for the current one.
+   */
   readonly tasks: readonly string[]
   /** True if an interrupted restore of another backup has already changed the guest. */
   readonly isPartial?: boolean
@@ -127,20 +138,22 @@ export interface OriginalState {
 /** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
   /**
-   * The state of the guest before anything was overwritten. If this restore is interrupted and a different backup is
-   * restored instead, the new restore takes over this value.
+   * The state of the guest before anything was overwritten. It carries over to any later restore that replaces this one
+   * after an interruption.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
   readonly staged?: string
-  /** The result of the restore, recorded before the temporary copy of the backup is deleted. */
+  /**
+   * The result of the restore. It is saved before cleanup starts, so that it survives an interruption during cleanup.
+   */
   readonly restored?: RestoreResult
 }
 
 export interface RestoreContext {
   /**
-   * True if the restore runs unattended. In that case, an interrupted restore is rolled back instead of resumed if it
-   * has not overwritten anything yet.
+   * True if the restore runs unattended. If such a restore is interrupted before it has overwritten anything, it is
+   * rolled back instead of resumed.
    */
   readonly isScheduled: boolean
   /** The progress of earlier attempts, including the last task passed to `onTask`. */
@@ -150,8 +163,8 @@ export interface RestoreContext {
   /** Called with the ID of the hypervisor's restore task as soon as that task has started. */
   onTask(task: string): void
   /**
-   * Chooses the node, storages and bridges of a recovered guest, given the guest configuration found in its backup. By
-   * default, the values in the request are used.
+   * Chooses the node, storages and bridges for a guest during disaster recovery. It receives the guest configuration
+   * from the backup. If absent, the values in the restore request are used.
    */
   readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
 }
@@ -160,7 +173,7 @@ export interface RestoreContext {
 export interface RestoreResult {
   /** A summary for the user of what was restored and where. */
   readonly summary: string
-  /** The settings of a guest that did not come back as they were saved. */
+  /** The settings in which the restored guest differs from its backup. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly string[]
 }
@@ -168,8 +181,10 @@ export interface RestoreResult {
 /** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */
 export interface RestoreFailure extends ReadFailure {
   /**
-   * True if the failed restore left the service partly overwritten. False if the service is certainly unchanged, even
-   * by earlier attempts. Absent if it is only known that this attempt changed nothing.
+   * Whether the failed restore has changed the service.
+   * - `true`: the service is partly overwritten.
+   * - `false`: neither this attempt nor an earlier one has changed it.
+   * - absent: this attempt changed nothing, but an earlier one may have.
    */
   readonly isPartial?: boolean
 }
@@ -182,8 +197,8 @@ export interface Sandbox {
    */
   readonly scope: string
   /**
-   * The form of backup data that the hypervisor can restore directly, without uploading it first. Routine restore tests
-   * skip destinations that do not offer this form.
+   * The backup format that the hypervisor can restore without an upload. Routine restore tests use only destinations
+   * that offer this format.
    */
   readonly form: PayloadForm
   /** Lists the test guests that the selected runs have left behind. */
@@ -202,7 +217,7 @@ export interface Sandbox {
 
 /** Facts about the original guest that tell a restore test what to expect from the test guest. */
 export interface OriginalGuestFacts {
-  /** The systemd units that have failed in the original guest too, as `FAILED_UNITS` prints them. */
+  /** The systemd units that have already failed in the original guest. The restore test ignores them. */
   readonly failedUnits: readonly string[]
   /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
   readonly silent?: string
@@ -224,7 +239,7 @@ export interface TestGuest {
   readonly name: string
   /** The name of the test guest in messages, such as `test-db (VM 900)`. */
   readonly label: string
-  /** Option names of the host devices, disks and folders that the original guest has and the test guest lacks. */
+  /** The config keys of the host devices, disks and folders that were left out of the test guest. */
   readonly lacks?: readonly string[]
   /**
    * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its

@@ -50,7 +50,9 @@ export interface SurveyedFile {
   readonly changedAt: number
 }
 
-/** A sample of a service's files. `read` returns the size of the file contents that it passed to `sink`. */
+/**
+ * A sample of a service's files. `read` streams the sample to `sink`, and returns the total size of the sampled files.
+ */
 export interface Sample {
   read(sink: Sink): Async<number>
 }
@@ -60,8 +62,8 @@ export interface CaptureContext {
   /** The intact backups of the service, newest first. */
   readonly earlier: readonly Receipt[]
   /**
-   * If the previous backup was refused and the user has now passed `--accept-changes`, this is the `reason` code of
-   * that refusal.
+   * The `reason` code with which the previous backup was refused. Set only if the user has overridden that refusal with
+   * `--accept-changes`.
    */
   readonly acceptedRefusal?: string
 }
@@ -77,7 +79,7 @@ export interface Captured<T> {
 
 /** The recovery bundle (the configuration needed to rebuild the cluster) to store at one destination. */
 export interface BundleContent {
-  /** The guests that the cluster has now, and those among them that a recovery would restore. */
+  /** The VMIDs of the guests in the cluster (`existing`), and of those that a recovery would restore (`bundled`). */
   readonly vmids: {readonly existing: readonly number[]; readonly bundled: readonly number[]}
   readonly payload: Payload
   /** A digest that changes whenever the contents of the recovery bundle change. */
@@ -127,8 +129,8 @@ export interface Unrestorable {
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the problem is less serious: root access may work after all, and the data can still be restored as a new
-   * guest without it.
+   * Set if the lack of root access is only a minor problem. The data can still be restored as a new guest, and root
+   * access may turn out to work.
    */
   readonly isMinor?: true
 }

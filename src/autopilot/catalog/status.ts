@@ -25,7 +25,10 @@ export interface ServiceStatus {
   /** The overall state of the service. `unknown` means that a check could not run. */
   readonly state: 'ok' | 'problem' | 'unknown'
   readonly evidence: readonly Evidence[]
-  /** `off`: the service is configured without backups. `gone`: the guest was deleted, and its backups are kept. */
+  /**
+   * The backup state of the service. `off` means that backups are disabled. `gone` means that the guest was deleted,
+   * and its backups are kept.
+   */
   readonly backup: TargetStatus['state'] | 'gone' | 'off'
   /** Time, age and size of the newest usable backup. */
   readonly backupTime?: string
@@ -69,7 +72,7 @@ export interface CopyStatus {
 export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
   readonly nextSteps: readonly string[]
   readonly openedAt: string
-  /** The run IDs of the backups that this finding keeps from deletion. */
+  /** The run IDs of the backups that are kept from deletion because of this problem. */
   readonly heldRuns?: readonly string[]
   readonly holdExpiresAt?: string
 }
@@ -104,7 +107,8 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
-    // Earlier versions recorded `booted: false` for ESXi tests that only compared the disks.
+    // Earlier versions of homelab marked a partial ESXi restore test, which only compares the disks, with `booted:
+    // false`.
     const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
 
     const problems = [
@@ -237,10 +241,7 @@ function interruptedRestore(state: AutopilotState, name: string): string | undef
   return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
 
-/**
- * Returns the problem message for a service that has backups only at copy destinations, as after a disaster. The
- * message does not name the service, because the same command fixes all services.
- */
+/** Returns the problem message for a service whose backups exist only at copy destinations, as after a disaster. */
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
   const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
@@ -283,8 +284,7 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // If a report of missing access names no guests, it is about access to the cluster itself, and applies to every
-  // service.
+  // A missing-permissions problem that names no guests is about the cluster itself, so it applies to every service.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.

@@ -18,7 +18,7 @@ export interface Assessment {
   readonly needsRead: boolean
   /** When the backup was last read, in ms since 1970; 0 for never. */
   readonly readAt: number
-  /** The check result that determined the condition of the backup. */
+  /** The check result on which the backup's condition is based. */
   readonly cause?: Observation
 }
 
@@ -135,8 +135,8 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
   const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
   if (damage !== undefined) return damaged(damage, read, read.at)
-  // The Proxmox storage API reports only the size of a backup. A correct size is not enough to clear an earlier
-  // checksum mismatch.
+  // The Proxmox storage API reports a backup's size but no checksum. If the backup has failed a checksum test before, a
+  // correct size does not make it intact again.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
   const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
   if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}

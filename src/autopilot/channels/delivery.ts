@@ -25,14 +25,14 @@ export class Delivery {
 
   newId(): string {
     const {state, timing} = this.autopilot
-    // Mix the row number of the latest notification into the new ID, so that IDs stay unique even if the random numbers
-    // repeat.
+    // Mix the latest notification's row number into the random ID. This keeps IDs unique even if the random number
+    // generator repeats itself.
     const offset = state.messages.last() * GOLDEN
     let digit = 0
     return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
   }
 
-  /** Converts an alert to a one-time notification, which has no reminders and no recovery. */
+  /** Converts an alert to a one-time notification. No reminders or "resolved" message will follow it. */
   announcement(alert: Alert): Notification {
     const {body, event, name, nextStep: step, title} = alert
     return {

@@ -87,16 +87,16 @@ export async function currentContext(
 export interface ClusterMismatch {
   /** The config file's cluster, as named in messages, e.g. `context "lab"`. */
   readonly configured: string
-  /** The cluster that the user probably means, as named in messages. */
+  /** The name of the cluster that the user probably meant to use, for display in messages. */
   readonly other: string
   /** The name to pass to `--context`. Set only if the intended cluster is not the current context. */
   readonly context?: string
 }
 
 /**
- * Detects a config file that names a different cluster than the user's current context (saved connection). Returns
- * undefined if they share an endpoint, or if either is missing. If both are the simulator but the user has also logged
- * in to a real cluster, that counts as a mismatch too.
+ * Detects that the config file uses a different cluster than the user's current context (saved connection). Returns
+ * undefined if both have an endpoint in common, or if either is missing. Using the simulator also counts as a mismatch
+ * if the user has logged in to a real cluster.
  * @param typed the value of `--context`
  */
 export async function clusterMismatch(

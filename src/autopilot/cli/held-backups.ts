@@ -12,10 +12,7 @@ export interface Held {
   readonly backup: Backup
 }
 
-/**
- * Returns the backups that are kept from deletion because of suspected data loss, and are older than the chosen one.
- * The oldest comes first.
- */
+/** Returns the backups older than `chosen` that are being kept because of suspected data loss, oldest first. */
 export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Held[] {
   return heldBackups(autopilot, service)
     .filter(({backup}) => isNewer(chosen, backup))

@@ -200,8 +200,8 @@ export class Daemon {
         await this.attempt('resume', async () => this.begin(this.runs.unfinished(false), signal))
       }
 
-      // While a deployment blocks new jobs, their due time stays in the past. Sleep for a fixed time then, because
-      // waiting for the due time would be a busy loop.
+      // While new jobs are blocked, as during a deployment, sleep for a fixed time. The next job may already be
+      // overdue, so sleeping until it is due would be a busy loop.
       const isHeldBack = this.autopilot.state.isTemporary || this.runs.checkNotPaused().isErr()
       const untilNextMs = isHeldBack ? RECONNECT_MS : Math.max(1, this.runs.next - now)
       await timing.sleep(Math.min(MAX_SLEEP_MS, untilNextMs), current)

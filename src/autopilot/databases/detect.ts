@@ -43,7 +43,7 @@ select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" 
       { title = index($0, "==> /") == 1 ? $0 : title "\001" $0 }'
 } | sed 's/^/sqlite /' | tr '\n\001' '\0\n'`
 
-/** Prints the paths that exist and are not empty. */
+/** Shell script that prints those of its arguments that exist, are not empty, and are not symbolic links. */
 const EXISTING = `for path; do [ -L "$path" ] || [ ! -s "$path" ] || printf '%s\\0' "$path"; done`
 
 export interface Search extends FileTree {
@@ -55,8 +55,8 @@ export interface Search extends FileTree {
    */
   readonly sqliteName?: string | undefined
   /**
-   * The SQLite databases in the previous backup. If one of these files no longer has an SQLite header, it is damaged,
-   * and must not pass as an ordinary file.
+   * The paths that were SQLite databases in the previous backup. If one of them has lost its SQLite header, it is
+   * treated as a damaged database instead of an ordinary file.
    */
   readonly knownFiles?: readonly string[]
 }
@@ -70,8 +70,8 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
   const isSelected = (path: string): boolean =>
     paths.some((root) => isWithin(path, root)) && !excludedPaths.some((excluded) => isWithin(path, excluded))
   return safeTry(async function* () {
-    // Skip only exclude patterns without wildcards in this scan, because find and tar match wildcards differently. tar
-    // applies all patterns later.
+    // Pass only the exclude patterns without wildcards to `find`, because it matches wildcards differently from tar.
+    // tar applies all patterns later.
     const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', literalPattern(path)])]
     const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]

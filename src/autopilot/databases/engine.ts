@@ -17,7 +17,7 @@ export interface Database {
 /** The number of rows by table. Table names are qualified as the engine requires, such as `immich.public.assets`. */
 export type RowCounts = Readonly<Record<string, number>>
 
-/** Describes a dump. It is stored in the backup, so it is untrusted when it is read again. */
+/** Describes a database dump. This metadata is stored in the backup, so treat it as untrusted when reading it back. */
 export interface DumpContents {
   readonly tables: RowCounts
   /** The settings that the engine needs to recreate the server, such as its version and locale. */
@@ -26,7 +26,7 @@ export interface DumpContents {
   readonly skipped?: readonly string[]
 }
 
-/** The tools of an engine that runs as a server. Every step runs through a `Shell`, in a container or on the host. */
+/** Dumps and loads the data of a database server. Every step runs through a `Shell`, in a container or on the host. */
 export interface Dumper {
   /**
    * Logs in to the running database server, with the credentials from the config file or else those in the shell's
@@ -35,11 +35,11 @@ export interface Dumper {
    */
   connect(database: Database, shell: Shell): Async<Connection>
   /**
-   * Creates a data directory from a dump, with a private server that has no network. Then runs the engine's integrity check, counts
-   * the rows, and shuts the server down. Fails with `check-failed` if the dump is at fault, and with `not-supported` if a tool is
-   * missing.
-   * @param folder the folder on the shell's host that `Connection.dump` wrote
-   * @param shell its `dataPath` is an empty directory that belongs to the shell's user
+   * Loads a dump into a new data directory, using a temporary database server without network access. Then checks the
+   * data's integrity, counts the rows, and stops the server. Fails with `check-failed` if the dump is faulty, and with
+   * `not-supported` if a tool is missing.
+   * @param folder the folder with the dump, on the shell's host
+   * @param shell its `dataPath` must be an empty directory owned by the shell's user
    */
   load(folder: string, contents: DumpContents, shell: Shell): Async<RowCounts>
 }
@@ -65,6 +65,8 @@ export interface Engine {
    * contain one of the engine's typical files.
    */
   readonly isDataDirectory: string
-  /** The dump tools. Absent if the engine can be captured only by pausing or stopping it. */
+  /**
+   * The tools for dumping the database. Absent if this database engine can be backed up only by pausing or stopping it.
+   */
   readonly dumper?: Dumper
 }

@@ -4,7 +4,7 @@ import {mongodb} from './engines/mongodb.js'
 import {mysql} from './engines/mysql.js'
 import {postgresql} from './engines/postgresql.js'
 
-/** The engines that keep their data in a directory. SQLite is different: see `engines/sqlite.ts`. */
+/** The database engines that keep their data in a directory. SQLite is handled separately, in `engines/sqlite.ts`. */
 export const ENGINES: readonly Engine[] = [postgresql, mysql, mongodb]
 
 export function engineOf(name: EngineName): Engine | undefined {

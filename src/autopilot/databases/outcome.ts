@@ -28,7 +28,9 @@ export interface Outcome {
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts
-  /** Why the database had to be read as plain files. Set only for the method `files`. */
+  /**
+   * Why the database could not be dumped, and was backed up as plain files instead. Set only if the method is `files`.
+   */
   readonly obstacle?: Failure
   readonly problem?: Problem
 }

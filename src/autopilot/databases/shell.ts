@@ -26,7 +26,7 @@ export class Shell {
     readonly host: RemoteHost | undefined,
     /** The data directory or file as the scripts see it. Absent for a server that is reached through the network. */
     readonly dataPath: string | undefined,
-    /** The command that precedes `sh`, such as `docker exec -i ID`. */
+    /** The command that wraps each script's `sh` call, such as `docker exec -i ID`. */
     private readonly prefix: readonly string[] = [],
   ) {}
 

@@ -260,7 +260,7 @@ function monitoringOf(
       return server === undefined ? checks : {...checks, dependsOn: [...new Set([server, ...checks.dependsOn])]}
     })
   const checked = new Set(enabled.filter((service) => isChecked(service)).map(({name}) => name))
-  // Dependencies on services without checks are ignored, because their state is unknown.
+  // Ignore dependencies on services that have no health checks, because their state is unknown.
   const unknown = new Set(services.map(({name}) => name).filter((name) => !checked.has(name)))
   return {
     services: enabled.map((service) => {

@@ -64,8 +64,8 @@ export class AllGuests {
   }
 
   /**
-   * Marks the templates on offline nodes. The cluster does not report them as templates, so the state database
-   * remembers them.
+   * Sets the template flag on guests whose node is offline. The cluster omits the flag for these guests, so it is read
+   * from the state database.
    */
   private withTemplates(guests: readonly Guest[]): readonly Guest[] {
     const {settings, state} = this.autopilot

@@ -3,5 +3,8 @@ import {esxi} from './esxi.js'
 import type {HostKind} from './kind.js'
 import {plugin} from './plugin.js'
 
-/** All host types for `autopilot init --host`. The last type has no prefix, so it matches all other names. */
+/**
+ * The host types that `autopilot init --host` supports. A type is selected by a prefix such as `esxi:`. The last type
+ * is the fallback for names without a prefix.
+ */
 export const HOSTS: readonly HostKind[] = [esxi, plugin, computer]

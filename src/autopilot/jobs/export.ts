@@ -32,13 +32,13 @@ const DAILY_MS = 22 * 3_600_000
  */
 const GRACE_MS = 26 * 3_600_000
 /**
- * The name of the entry in a recovery bundle's metadata whose `identity` field holds the digest of the bundle's
- * contents.
+ * Name of the metadata entry that stores the digest of a recovery bundle. The digest is in the entry's `identity`
+ * field.
  */
 const CONTENTS = 'recovery bundle'
 /**
- * The name of the entry in a recovery bundle's metadata whose `identity` field lists the copies configured at that
- * time, separated by spaces.
+ * Name of the metadata entry in which a recovery bundle records the configured backup copies. The entry's `identity`
+ * field lists them, separated by spaces.
  */
 const COPIES = 'copies'
 
@@ -96,10 +96,11 @@ export function storeExport(autopilot: Autopilot, service: ServiceSettings, isFo
 }
 
 /**
- * Stores the first recovery bundle before the first backups start. They can take days, and with a bundle, `recover` can
- * find the finished ones even if the run never completes.
- * This is skipped with a Proxmox cluster, where the bundle has to describe the guests' backups. Errors are ignored,
- * because `storeExport` tries again after the backups.
+ * Stores a recovery bundle before the very first backups start. Those backups can take days, and `recover` needs a
+ * bundle to find the ones that have finished.
+ *
+ * Does nothing if a Proxmox cluster is configured, because the bundle then has to describe the guests' backups. Errors
+ * are ignored, because `storeExport` tries again after the backups.
  */
 export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const {catalog, settings, timing} = autopilot
@@ -132,9 +133,10 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle unless the destination has an intact one with the same contents. With a Proxmox cluster, a
- * new one is also stored once a day. Unlike backups, bundles are not checked for data loss, because deleting a cluster
- * resource is normal.
+ * Stores a recovery bundle, unless the destination already has an intact, identical one. If a Proxmox cluster is
+ * configured, a new bundle is stored at least once a day. Bundles are not checked for data loss, because deleting a
+ * cluster resource is normal.
+ *
  * Fails with `not-supported` if the installation stores no bundles, with `refused` if `checkNoLostGuests` fails, or
  * with the failure of the source or the destination.
  */
@@ -240,8 +242,8 @@ export function bundleNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Returns a warning for each destination whose recovery bundle is no longer updated because it describes guests that
- * are missing from the cluster.
+ * Returns a warning for each destination whose recovery bundle is no longer being updated. Updates stop when the bundle
+ * lists guests that are missing from the cluster.
  */
 export function keptBundleNotes({settings, state}: Autopilot): string[] {
   return bundleTargets(settings)
@@ -291,8 +293,8 @@ export function exportNotes(autopilot: Autopilot): string[] {
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // Do not report an export that was refused because guests are missing. That has its own warning, and the usual advice
-  // to export again would replace the recovery bundle that still has those guests.
+  // If the export was refused because guests are missing from the cluster, a separate warning covers that. Do not
+  // advise exporting again, because that would replace the recovery bundle that still lists those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

@@ -25,11 +25,14 @@ const NEXT_STEP =
 /** The results of testing whether a destination refuses deletions. Times are in ms since 1970. */
 interface Probes {
   readonly triedAt: number
-  /** When the destination last refused a test deletion. Absent if it has allowed one since. */
+  /**
+   * When the destination last proved that it is immutable, by refusing a test deletion. Absent if a later test deletion
+   * succeeded.
+   */
   readonly provenAt?: number | undefined
   /**
-   * Why the destination may not be immutable, as the rest of a sentence that starts with its name. Absent if it refused
-   * the last test deletion.
+   * Why the destination may not be immutable. The text is shown after the destination's name. Absent if the last
+   * immutability test passed.
    */
   readonly doubt?: string | undefined
 }
@@ -37,7 +40,8 @@ interface Probes {
 /**
  * Tests whether the destinations configured as immutable really refuse deletions, and reports those that do not. Each
  * is normally tested once a day. Never fails.
- * @param isInteractive repeats a test sooner, if it was inconclusive or leaves no entry in the server's log
+ * @param isInteractive true to repeat a test on the same day if it was inconclusive, or if testing leaves no entry in
+ * the server's log
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -76,8 +80,8 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // The daemon retries an inconclusive immutability test on the same day only if the destination passed an earlier
-  // test, so that this result does not expire.
+  // If an immutability test was inconclusive, the daemon normally waits until the next day. It retries sooner if an
+  // earlier test passed, so that the destination does not lose its immutable status.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -102,8 +106,8 @@ function review(autopilot: Autopilot): void {
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
-    // Do not alert just because the last passed immutability test is too old. That means the destination is offline,
-    // which is reported once its copies are overdue.
+    // Do not alert if the only problem is an outdated immutability test. This happens when the destination is offline,
+    // and a separate alert covers that once its copies are overdue.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
       .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])
@@ -121,8 +125,8 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
 }
 
 /**
- * Returns the database key for a destination's immutability test results. It includes the address, because one
- * destination may keep guests on a Proxmox storage and files in a restic repository.
+ * Returns the database key for a destination's immutability test results. The key includes the address, because one
+ * destination can have several, such as a Proxmox storage for guests and a restic repository for files.
  */
 function keyOf({catalog, settings}: Autopilot, target: Target): string {
   return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`

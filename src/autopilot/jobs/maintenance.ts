@@ -30,8 +30,8 @@ export interface Maintenance {
 const NOTHING: Maintenance = {deleted: [], warnings: []}
 
 /**
- * Verifies and prunes a service's backups right after its new backup, which frees space for the next service. Does
- * nothing for a repository that all services share: `maintainPools` handles that at the end of the run.
+ * Verifies and prunes a service's backups right after a new backup, to free space for the next service. Skips
+ * repositories that all services share, which `maintainPools` handles at the end of the run.
  */
 export async function maintainUnlessPooled(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
   return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)

@@ -17,8 +17,8 @@ import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type T
 import {applyFindings, reviewTarget} from './findings.js'
 
 /**
- * Host names from other installations' backups are cut to this length, the Linux limit, because anyone may have written
- * them.
+ * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
+ * Linux sets for host names.
  */
 const MAX_NAME_LENGTH = 64
 /**
@@ -27,7 +27,7 @@ const MAX_NAME_LENGTH = 64
  */
 const MAX_BATCH_AGE_MS = 300_000
 
-/** The origin shown for backups that this machine made with a different config file. */
+/** The label for backups that were made on this machine, but with a different config file. */
 export const OTHER_FILE = 'another config file'
 
 export interface ScanResult {
@@ -37,8 +37,8 @@ export interface ScanResult {
 }
 
 /**
- * Lets several services share requests when their backups are listed, for example one listing of a Proxmox storage for
- * all guests.
+ * Shares requests between services while their backups are listed. For example, a Proxmox storage is listed only once
+ * for all guests.
  */
 export class ScanBatch {
   readonly #before: ReadonlyMap<string, readonly Replica[]>
@@ -53,8 +53,8 @@ export class ScanBatch {
   }
 
   /**
-   * Returns the backups that were recorded when the batch started. Undefined if the batch is too old or does not
-   * include this service and destination, so that a separate request is needed.
+   * Returns the backups that were on record when this batch of listings started. Returns undefined if the batch is too
+   * old, or does not cover this service and destination.
    */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
@@ -166,7 +166,8 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 }
 
 /**
- * Corrects a listing for backups that another process deleted, protected or unprotected while the listing was running.
+ * Updates a backup listing with the changes that other processes made while it was running: deleted backups and changed
+ * protection.
  * @param before the recorded backups from before the listing
  * @param after the recorded backups now
  */
@@ -235,8 +236,8 @@ function recordDeletedReplicas(
       ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
       : expired.includes(receipt.id)
     const {condition} = assess(replica)
-    // If a damaged backup was being kept because of a data loss, report it as missing. Otherwise the user would not
-    // learn that the lost data can no longer be restored.
+    // A damaged backup may disappear without an alert, unless it was being kept because of a data loss. In that case,
+    // the user needs to know that the lost data can no longer be restored.
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
@@ -263,19 +264,19 @@ function originOf(
     return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
   }
 
-  // The backup of a guest does not name its config file, so look that up by the run ID.
+  // Guest backups do not record which config file they were made with, so look it up in the run history.
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // If the backup's config file no longer exists, assume that it was moved or lost, and treat its backups as belonging
-  // to the current file. This applies only if the current file had no backups of the service before.
+  // If the backup was made with a config file that no longer exists, assume that the current file has replaced it, and
+  // take over the backup. Do this only if the current file had no backups of the service before.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 
 /**
- * Rebuilds the reported problems, and the list of backups to keep from deletion, from the metadata stored with the
- * backups. This is needed after the state database was lost or a run was killed.
+ * Restores the reported problems and the list of backups to keep, using the metadata stored with the backups. This is
+ * needed after the state database was lost or a run was killed.
  * @param adopted the backups that a listing has just discovered
  * @param known the backups of the service that were already recorded
  */
@@ -286,8 +287,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Ignore known backups without a stored summary, such as those on a Proxmox storage. A copy of such a backup may have
-  // the summary, with problems that still need to be recovered.
+  // Skip backups whose metadata has no summary, such as those on a Proxmox storage. Their copies may have one, and the
+  // problems listed in it still have to be imported.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -310,8 +311,9 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Handles a backup whose destination was offline while the state database was rebuilt. It may be the last backup of
- * files that have since been lost, so it is kept from deletion until the next backup has been compared with it.
+ * Handles a backup that was missed when the state database was rebuilt, because its destination was offline. The backup
+ * may hold the only copy of files that were lost since. So it is kept from deletion until it has been compared with the
+ * next backup.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -7,9 +7,10 @@ import type {Target} from '../settings/target.js'
 const RECENT_UPDATES = 200
 
 /**
- * Returns the backups that retention must keep because of updates. A backup made before an update is kept as a rollback
- * point for the `keep_snapshot` period, or longer if the update left the service broken. The newest regular backups are
- * returned too, so that pre-update backups do not count toward `keep_last`.
+ * Returns the backups that retention must keep because of updates:
+ * - Pre-update backups, as rollback points. They are kept for the `keep_snapshot` period, or longer if the update left
+ * the service broken.
+ * - The newest regular backups, so that pre-update backups do not count toward `keep_last`.
  */
 export function updateHolds(
   {settings, state, timing}: Autopilot,

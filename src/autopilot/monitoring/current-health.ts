@@ -8,9 +8,10 @@ const MISSED_CHECKS = 3
 const MIN_LIFETIME_MS = 10 * 60_000
 
 /**
- * Returns the health to display for each monitored item, by name. Failures are shown until a check clears them. An `up`
- * result becomes `unknown` if the item was missing from the latest cluster data. An `up` result that is too old also
- * becomes `unknown` for a service with health checks, and is omitted for anything else.
+ * Returns the health to display for each monitored item, by name. A failure is shown until a later check passes. An
+ * `up` result can expire:
+ * - If the item is missing from the latest cluster data, it becomes `unknown`.
+ * - If the result is too old, a service with health checks becomes `unknown`, and any other item is omitted.
  * @param now ms since 1970
  */
 export function currentHealth(
@@ -30,8 +31,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Detect items that were missing from the latest cluster query. All results of one query share a timestamp, so
-    // theirs is older than that of the API's own health result.
+    // Detect items that were missing from the latest cluster query. Their results are older than the result for the API
+    // itself, which every query updates.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)

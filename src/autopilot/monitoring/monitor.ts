@@ -42,7 +42,7 @@ interface ObserveOptions {
   readonly maxAgeMs: number
   /** True to also check nodes and storages. */
   readonly withCluster: boolean
-  /** How long to wait for slow health checks. The next round collects their results. */
+  /** How long to wait for slow health checks. Results that arrive later are collected in the next round. */
   readonly waitMs: number
 }
 
@@ -116,8 +116,8 @@ export class Monitor {
   }
 
   /**
-   * True if the same failure was already counted in this check interval. A dependency is rechecked for every failing
-   * service that needs it. Counting each of those checks would mark it as down within seconds.
+   * True if this failure was already counted in the current check interval. A dependency is rechecked once for each
+   * failing service that needs it, and those repeats must not add up to the failure threshold.
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
@@ -139,8 +139,8 @@ export class Monitor {
         outbox.queue(alertFor(change, result))
     }
 
-    // Resolve the open alert of any item that is healthy now, even if no health check saw it fail. A backup or update
-    // may have noticed a short outage between two checks.
+    // Resolve the outage alert of any item that is healthy now, even if no health check saw it fail. The alert may have
+    // come from a backup or update that hit a short outage.
     const open = new Set(state.messages.open('health').map(({name}) => name))
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
     for (const {checkedAt, name, state: is} of fresh) {
@@ -166,8 +166,7 @@ export class Monitor {
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,
-      // A node counts as in maintenance while it is being upgraded. The upgrade holds a lock with the same name that
-      // monitoring uses, such as `node pve1`.
+      // A node is in maintenance while it is being upgraded. Its upgrade lock is matched by name, such as `node pve1`.
       inMaintenance: (subject) =>
         windows.some(({services}) => services?.some((name) => name === subject.name || isAbout(subject, name)) ?? true),
     }
@@ -286,8 +285,8 @@ export class Monitor {
   }
 
   /**
-   * Converts a problem of the daemon itself, such as an invalid config file, to a health check result. Returns no
-   * result if there has never been a problem.
+   * Converts a problem of the daemon itself, such as an invalid config file, to a health check result. Returns an empty
+   * list if this problem has never occurred.
    */
   private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot

@@ -5,7 +5,7 @@ import {CHECKS_PER_LIMIT, MIN_BYTES_PER_SECOND} from './stall.js'
 const MAX_SEARCHES = 5
 /** How long to wait for a killed program. It may have started processes of other users, which cannot be killed. */
 export const DYING_MS = 1000
-/** Time for a program to clean up and exit. */
+/** How long a program gets to clean up and exit before it is killed. */
 const GRACE_MS = 10_000
 /** The longest delay that Node's timers support. Longer ones fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1

@@ -87,8 +87,8 @@ const SSH_FAILED = 255
  */
 export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
 /**
- * Matches the error from a node that lacks the script behind the autopilot's restricted SSH key. All nodes share
- * `authorized_keys`, so a node that was offline during `deploy` has the key but not the script.
+ * Matches the error that occurs if a node lacks the script that restricts the autopilot's SSH key. This happens if the
+ * node was offline during `deploy`. It still gets the key, because all nodes share `authorized_keys`.
  */
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
@@ -105,7 +105,7 @@ class AfterMark extends Transform {
   #before: Buffer | undefined = Buffer.alloc(0)
   #left = MAX_BANNER_BYTES
 
-  /** @param onFlood called once if the login banner exceeds its size limit */
+  /** @param onFlood called once if the SSH login banner exceeds its size limit */
   constructor(private readonly onFlood: () => void) {
     super()
   }
@@ -153,7 +153,10 @@ export class Programs {
     readonly memory?: ProgramMemory,
   ) {}
 
-  /** Returns a program runner that sends remote commands to the simulator whenever `simulation` returns one. */
+  /**
+   * Returns a program runner that sends remote commands to the simulator, if one is in use. The `simulation` callback
+   * provides the simulator.
+   */
   withSimulation(simulation: Programs['simulation']): Programs {
     return new Programs(
       this.environment,
@@ -220,7 +223,8 @@ export class Programs {
     const action = this.simulation() && sshAction(program)
     if (action === undefined) return this.#spawn(program, hasFixedLimit)
     const refusal = notSimulated(action)
-    // Callers need real streams, so start a dummy process that fails like an ssh that cannot connect.
+    // Simulate a failed SSH connection with a dummy process that exits with an error. A real process is needed, because
+    // callers use its streams.
     const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }

@@ -21,7 +21,10 @@ const TYPES_WITHOUT_CONTENTS = dictionary<string>({
   6: 'fifo',
 })
 const TYPES_WITH_CONTENTS = dictionary<string>({'\0': 'file', 0: 'file', 7: 'contiguous-file'})
-/** Type flags of the blocks that describe the next entry: pax records, global pax records, and GNU's long names and links. */
+/**
+ * The type flags of tar headers that only hold metadata for the next entry: pax records, global pax records, and GNU
+ * long names and links.
+ */
 const EXTENSIONS = 'xgLNK'
 
 /** Bytes as a string with one character per byte (latin1). File names and extended attributes need not be UTF-8. */
@@ -259,8 +262,9 @@ export function padded(bytes: number): number {
 }
 
 /**
- * Removes tar's process ID from an archive, so that unchanged files give the same bytes. GNU tar stores a sparse file under the
- * placeholder `GNUSparseFile.PID/NAME`, and has no option to change that. The real name is in a pax record.
+ * Removes tar's process ID from an archive, so that unchanged files produce identical archives. GNU tar always puts its
+ * PID in the placeholder name of a sparse file: `GNUSparseFile.PID/NAME`. The file's real name is stored separately, in
+ * a pax record.
  */
 export async function* withoutProcessIds(chunks: Chunks): Chunks {
   const splitter = new TarSplitter()
@@ -276,7 +280,7 @@ export async function* withoutProcessIds(chunks: Chunks): Chunks {
 }
 
 /**
- * Replaces the process ID in a sparse file's placeholder name with 0.
+ * Replaces tar's process ID with 0 in the name that tar gives a sparse file (`GNUSparseFile.PID/NAME`).
  * @param blocks a pax header, its records, and the header of a sparse file. Other layouts are returned unchanged.
  */
 function withFixedPlaceholder(blocks: Buffer): Buffer {
@@ -288,11 +292,12 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
-  // Drop the pax `path` record, in which tar repeats a placeholder name that is long or not ASCII.
+  // Drop the pax `path` record, because it contains tar's process ID too. tar writes this record for placeholder names
+  // that are long or not ASCII.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Cut the sparse file's placeholder name to a fixed length. It contained tar's process ID, whose varying number of
-  // digits would otherwise change where a long name ends.
+  // Truncate the sparse file's placeholder name to a fixed length. Otherwise, the length of a long name would depend on
+  // how many digits tar's process ID had.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),
@@ -303,8 +308,8 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
 }
 
 /**
- * Adds pax records to an entry. They override its header and its earlier records.
- * @param blocks the bytes of a `header` piece
+ * Adds pax records to a tar entry. The new records override the values in its header and in its existing records.
+ * @param blocks the raw header blocks of the entry
  */
 export function withRecords(blocks: Buffer, records: Readonly<Record<string, string>>): Buffer {
   const hasRecords = blocks.toString('latin1', TYPE_OFFSET, TYPE_OFFSET + 1) === 'x'

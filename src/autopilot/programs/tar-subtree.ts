@@ -8,8 +8,8 @@ export interface Subtree {
   /** Absolute path of the subtree's root in the backup. */
   readonly path: string
   /**
-   * Hard links inside the selected folder whose data the archive stores under a name outside that folder. One link per
-   * stored name is enough.
+   * Hard links in the selected folder that point to a file outside it. The archive stores their data under that outside
+   * name. One link per file is enough.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }

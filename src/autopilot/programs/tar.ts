@@ -40,7 +40,8 @@ interface Selection {
 export function packingProgram(selection: Selection, excludedPaths: readonly string[] = [], root = '/'): Program {
   const {host, paths, staged} = selection
   const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
-  // List staged files first, because tar applies exclude patterns only to the paths that follow them.
+  // List temporary files such as database dumps first, so that they are never excluded. tar applies exclude patterns
+  // only to the paths that follow them.
   const unfiltered = staged === undefined ? [] : [withoutPrefix(staged.folder), ...stagedNames(staged)]
   const filters = paths.length === 0 ? [] : exclusions(selection, excludedPaths)
   const filtered = paths.map((path) => relative(path))
@@ -51,7 +52,7 @@ export function packingProgram(selection: Selection, excludedPaths: readonly str
   }
 }
 
-/** Returns the names under which tar reads staged files. */
+/** Returns the paths to pass to tar for temporary files such as database dumps. */
 export function stagedNames({folder, paths}: StagedFiles): string[] {
   return paths.map((path) => relative(folder + path))
 }
@@ -291,9 +292,9 @@ export class ArchiveEnd {
 }
 
 /**
- * Reads the contents of a sparse file, as GNU tar stores them in the posix format (its manual, "PAX Format, Version 1.0"). They
- * begin with a map: the number of pieces, then the offset and size of each, one number per line, padded to a multiple of 512
- * bytes. The data of the pieces follow.
+ * Reads the contents of a sparse file from a GNU tar archive (see "PAX Format, Version 1.0" in the tar manual). The
+ * contents start with a map of the data regions, followed by their data. The map has one number per line: the region
+ * count, then each region's offset and size. It is padded to a multiple of 512 bytes.
  */
 class SparseContents {
   #map = Buffer.alloc(0)

@@ -68,8 +68,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // Also read the reported problems from the newest backup's own metadata. They are not imported into the database if
-    // the backup was made with another config file that still exists.
+    // Also read the reported problems from the newest backup's metadata. The state database does not have them if the
+    // backup belongs to another config file.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),
@@ -87,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if a backup's VMID shows that it is not of this service's guest. The VMID is checked because anyone who may back
- * up a guest can put any service name in the backup's notes.
+ * True if a backup belongs to a different guest than the service's, judging by its VMID. The service name in the
+ * backup's notes is not proof, because anyone who can make backups can set it.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (

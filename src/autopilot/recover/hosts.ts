@@ -33,7 +33,10 @@ done`
 /** Prints each path that does not exist. */
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
-/** Folders that a restore never changes, so they do not count as existing data. */
+/**
+ * Folders that do not count as existing data when checking whether a restore would overwrite something. A restore never
+ * changes them.
+ */
 const UNTOUCHED: ReadonlySet<string> = new Set(['lost+found', DISPLACED_FOLDER])
 
 /** Matches host files that containers often mount, and that every new installation has. */
@@ -66,8 +69,8 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // A folder is not empty if this recovery has already restored another service into it. Check that it contains nothing
-  // else.
+  // This recovery may already have restored another service into one of the folders. Allow that data, but check that
+  // the folder contains nothing else.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
@@ -87,8 +90,8 @@ export function surveyHost(
 }
 
 /**
- * True if a restore would overwrite an existing guest. This asks the hypervisor's driver, because a guest can exist
- * without having files at a known path.
+ * True if a restore would overwrite an existing guest. The hypervisor is asked directly, because checking for the
+ * guest's files could miss it.
  */
 function replacesGuest(
   autopilot: Autopilot,

@@ -11,13 +11,13 @@ import {restoreStep, STEPS} from './types.js'
 /** For this long after restoring data, a recovery assumes that nobody has changed it, and may overwrite it again. */
 const UNUSED_MS = 3_600_000
 
-/** One command that plans, continues or retries a recovery. */
+/** One invocation of a command that plans, continues or retries a recovery. */
 export interface RecoveryAttempt {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   /**
-   * When the command began, in ms since 1970. Data restored after this time is assumed to be unchanged, however long
-   * the command runs.
+   * When the recovery command started, in ms since 1970. Data that was restored after this time is assumed not to have
+   * been modified since.
    */
   readonly since: number
 }
@@ -30,17 +30,17 @@ export interface RecoveredHost {
 }
 
 /**
- * True if data restored at the given time (ms since 1970) is recent enough to assume that nobody has changed it, so
- * that the recovery may overwrite it.
+ * True if data was restored so recently that nobody is likely to have changed it. The recovery may then overwrite it.
+ * @param time when the data was restored, in ms since 1970
  */
 export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: number | undefined): boolean {
   return time !== undefined && since - time < UNUSED_MS
 }
 
 /**
- * Returns the restored guest in which a service runs, and whether the recovery may still overwrite the service's files
- * in it. That is no longer allowed an hour after the guest became usable, or once a recovery has finished and does not
- * need to retry the service.
+ * Returns the restored guest that hosts a service, and whether the recovery may still overwrite the service's files in
+ * it. Overwriting is allowed for an hour after the guest became usable. It ends sooner if a recovery finishes with
+ * nothing to retry for the service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,

@@ -69,9 +69,9 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Checks that restoring a service would not overwrite data on its host that the recovery did not write. Fails with
- * `refused` otherwise. Returns a step result if no restore is needed, for example because the restored guest already
- * contains newer files.
+ * Checks that restoring a service would not overwrite existing data on its host. Data written by this recovery does not
+ * count. Fails with `refused` if there is other data. Returns a step result if no restore is needed, for example
+ * because the restored guest already contains newer files.
  * @param hasBegun true if an earlier attempt may have written the data that is there
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
@@ -119,8 +119,8 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
 }
 
 /**
- * Returns a note for each service whose files were overwritten by another service's older backup. That can happen if
- * they share a folder and the `depends_on` setting dictates the restore order.
+ * Returns a note for each service whose restored files were overwritten with older ones. This can happen if two
+ * services share a folder, and `depends_on` makes the one with the older backup restore last.
  */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
@@ -162,7 +162,8 @@ async function restoreFrom(
   const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
-    // Requesting an interrupted restore again resumes it, with the current mapping.
+    // If the restore was interrupted, request it again. That resumes it with the current node, storage and bridge
+    // mapping.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
     state.setProgress(run, restoreStep(name), {restoreRun: id})
     return id
@@ -182,7 +183,8 @@ async function restoreFrom(
   const manual: Note[] = [...replanned, ...messages.map((message) => ({subject: name, message}))]
   if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
-  // An earlier recovery may have restored an older backup than the one in this plan.
+  // Report the time of the backup that was actually restored. An earlier recovery may have used an older backup than
+  // the one in this plan.
   const isSameBackup = planned.restoreRun === undefined || time === undefined
   return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
 }

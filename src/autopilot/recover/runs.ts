@@ -23,9 +23,9 @@ const SETTINGS_MS = 1_800_000
 
 export interface RecoveryOptions extends RunOptions {
   readonly bundle: Bundle
-  /** When the command began to work on the run, in ms since 1970. */
+  /** When the current recovery command started, in ms since 1970. */
   readonly since: number
-  /** Returns the settings for applying cluster resources. Called only if the plan has a cluster. */
+  /** Returns the options for restoring cluster resources. Called only if the recovery includes a Proxmox cluster. */
   applySettings(): Promise<Pick<ApplySettings, 'keepSecret' | 'staged'>>
   /** Installs the config file of the autopilot, with its secrets. */
   install(plan: RecoveryPlan): Result<StepResult, Failure>
@@ -73,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Records every error except an interruption as a final failure, because later recovery steps need a definite
-   * outcome. Running the recovery again retries the failed steps.
+   * Records every error except an interruption as a failure, never as "unknown". Later recovery steps need to know
+   * whether this step succeeded. Running the recovery again retries the failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'
@@ -109,8 +109,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
 }
 
 /**
- * After a recovery, blocks copies to folders whose disks are not mounted yet, so that they do not fill the system disk.
- * The primary destination is never blocked, so that backups continue.
+ * After a recovery, blocks backup copies to folders whose disks are not mounted yet. The copies would otherwise fill
+ * the system disk. The primary destination is never blocked, so that backups continue.
  */
 async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   const notes: Note[] = []
@@ -167,8 +167,8 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
 
     const unadded = yield* addStorages(yield* await autopilot.cluster(), bundle, proposed)
     const applied = yield* apply((yield* replan()).before)
-    // Plan the guests again now that the storages are restored, because only now can their availability and contents be
-    // checked.
+    // Redo the restore plan for the guests. The storages have just been restored, so their availability and contents
+    // can now be checked.
     const {guests, manual, mapping} = yield* replan()
     return ok<StepResult>({...applied, guests, mapping, manual: [...unadded, ...applied.manual, ...manual]})
   })

@@ -96,9 +96,9 @@ export class Locations {
   }
 
   /**
-   * Returns the physical location of a copy destination. The `place` setting overrides what the address implies. The
-   * filesystem on which the copies were last seen always counts too, because copies for an unmounted USB disk end up on
-   * the system disk.
+   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The
+   * filesystem on which the copies were last seen is included too. For example, if a USB disk is not mounted, its
+   * copies end up on the system disk.
    * @param implied the location that the destination's address implies
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
@@ -143,8 +143,8 @@ export class Locations {
   }
 
   /**
-   * If a machine is itself a guest, such as a virtual NAS, adds its host and the storages of its disks to the things
-   * that it depends on.
+   * Adds the dependencies of a machine that is itself a guest, such as a virtual NAS. Such a machine is lost if its
+   * node or one of its storages is lost.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
@@ -159,7 +159,7 @@ export class Locations {
 
 const ownName = (): string => os.hostname().split('.')[0] ?? ''
 
-/** Returns the device numbers of the system disk, and of this machine's disks with data that is backed up. */
+/** Returns the device numbers of this machine's system disk and of the local disks that hold the services' data. */
 function localDevices(services: readonly ServiceSettings[]): number[] {
   const sources = services
     .filter(({host}) => host === undefined)

@@ -49,7 +49,7 @@ const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$
 [ -z "$ids" ] || docker rm --force --volumes $ids`
 const HAS_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose'
 const COMPOSE = `if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
-/** Runs a script in the network of a container, with the programs of this machine. */
+/** Shell script that runs a command on this machine, but inside a container's network namespace. */
 const RUN_IN_CONTAINER_NETWORK = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
 
 interface Context {
@@ -163,8 +163,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // Use the original configuration to tell servers from one-off jobs. The test containers do not show the difference,
-  // because their ports and restart policies were changed.
+  // Use the original configuration to tell long-running servers from one-off jobs. The test containers cannot be used
+  // for this, because the test changes their ports and restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(

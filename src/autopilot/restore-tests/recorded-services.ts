@@ -13,7 +13,7 @@ import {fieldsOf, listOf} from './isolated-project.js'
  * A container for a restore test, described as a Compose service. The sources of its mounts are paths in the backup.
  */
 export interface RecordedService extends RenderedService {
-  /** The recorded container. Absent if the service had none when it was backed up. */
+  /** The details of the container as saved in the backup. Absent if the service had no container at that time. */
   readonly container?: RecordedContainer | undefined
 }
 
@@ -37,8 +37,8 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
       container,
     }))
   return [...described, ...others].map((service: RecordedService) => {
-    // Prefer the mounts of the recorded container over those in the Compose file. Only they include anonymous volumes,
-    // and show how Portainer resolved relative paths.
+    // Prefer the container's actual mounts, as saved in the backup, to those in the Compose file. The Compose file
+    // lacks anonymous volumes, and does not show how Portainer resolved relative paths.
     const mounts = new Map((service.container?.mounts ?? []).map((mount) => [mount.destination, mount]))
     for (const mount of service.mounts) {
       const destination = posix.resolve('/', mount.destination)
@@ -112,7 +112,7 @@ function configOf({config, endpoints, hostConfig: host}: Definition): Record<str
     user: config['User'],
     working_dir: config['WorkingDir'],
   }
-  // The API uses null, 0, false and the empty string for "not set".
+  // Drop unset fields. Docker's API reports them as null, 0, false or an empty string.
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => Boolean(value)))
 }
 

@@ -39,7 +39,10 @@ export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds
   return limit === undefined ? `works after ${duration}` : `restored in ${duration}: ${limit}`
 }
 
-/** Says why a passed test does not prove that the service works; undefined if it does. */
+/**
+ * Returns a caveat for a restore test that passed but tested the service only partly. Returns undefined for a full
+ * test.
+ */
 export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
   return partial ? 'files match, only partly tested' : undefined
 }
@@ -96,8 +99,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // Add one for the upcoming test, so that the preview picks the same backup as the real test, which is already
-    // counted when it chooses.
+    // The choice of backup depends on the number of tests so far. A real test counts itself, so add one to make the
+    // preview choose the same backup.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }

@@ -71,7 +71,7 @@ function changeSummary({updates, wayBack}: NonNullable<Step['result']> = {}): st
 export function stepRow({endedAt, outcome, phases, result, service, startedAt, state, upid}: Step): StepRow {
   const time = (value: number | undefined): string | undefined =>
     value === undefined ? undefined : new Date(value).toISOString()
-  // Summarize an update by what it installed, even though its result also names the pre-update backup.
+  // For an update, show what was installed instead of the ID of the pre-update backup.
   const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
   const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
   return {

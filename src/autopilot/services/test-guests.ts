@@ -45,8 +45,8 @@ export async function withoutTestGuests(
 }
 
 /**
- * True if the node's task history shows a restore to this VMID. That is better evidence of a restore test than a tag,
- * which needs far fewer privileges.
+ * True if the node's task history shows a restore to this VMID. This confirms that the guest came from a restore test.
+ * Its tag alone does not, because setting a tag needs far fewer privileges than restoring.
  */
 async function wasRestored(pve: Pve, {node, type, vmid}: Guest): Promise<boolean> {
   const query = {nodes: [node], guest: String(vmid), type: RESTORE_TASKS[type], states: [], limit: MAX_TASKS}

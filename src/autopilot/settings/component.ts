@@ -16,7 +16,7 @@ export interface Component {
    */
   readonly paths?: readonly string[]
   /**
-   * An ID that changes when the component's disk is unmounted or replaced. For a directory, it is the inode and
+   * An ID for detecting that the component's disk was unmounted or replaced. For a directory, it is the inode and
    * creation time. For a guest disk, it is the guest's UUID, or its MAC addresses separated by spaces.
    */
   readonly identity?: string
@@ -25,7 +25,10 @@ export interface Component {
    * used.
    */
   readonly mayBeEmpty?: true
-  /** The lines of a guest's configuration that only root@pam may restore. Set on the guest's first disk. */
+  /**
+   * The lines of the guest's configuration that only root@pam may restore. They apply to the whole guest, but are
+   * stored with its first disk.
+   */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
   /**
@@ -44,8 +47,8 @@ export interface Component {
 }
 
 /**
- * Tracks how regularly the user's pre-backup hook rewrites a dump file. This decides whether an unchanged dump counts
- * as a problem in the next backup. Both counters are capped at 2.
+ * Counts how regularly the user's pre-backup hook rewrites a dump file. If it usually does, an unchanged dump is
+ * reported as a problem. Both counters stop at 2.
  */
 export interface DumpRecord {
   /** Number of backups for which the pre-backup hook has written this dump file. */

@@ -168,9 +168,8 @@ export function nextGuests(
 }
 
 /**
- * Returns the stored entries for a guest, best match first. There can be several, because earlier versions of the
- * autopilot sometimes marked an existing guest as deleted. That happened when a service in the config file had the
- * guest's name.
+ * Returns the stored records for a guest, best match first. There can be several, because earlier versions of the
+ * autopilot sometimes marked an existing guest as deleted and added it again.
  */
 function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: readonly ListedService[]): KnownGuest[] {
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
@@ -185,13 +184,14 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // The guest could not be matched by its unique ID, so take only the first entry with its name. Other entries with
-  // that name may be deleted guests, whose backups must stay accessible.
+  // No stored record has this guest's unique ID, so fall back to its name. Take only the first match, because the
+  // others may be deleted guests whose backups must stay accessible.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
 /**
- * Gives each guest a unique service name. A guest keeps its name unless the config file uses it for another guest.
+ * Gives each guest a unique service name. A guest keeps its current service name, unless the config file assigns that
+ * name to another guest.
  * @param wasGone service names of the guests that were already deleted before this refresh
  */
 function withServiceNames(
@@ -203,8 +203,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // If the config file gives this guest's name to a service that is not a guest, leave the conflict in place. Loading
-    // the config file then reports it as an error.
+    // Do not rename a guest whose name clashes with a non-guest service in the config file. The clash is reported as an
+    // error when the config file is loaded.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])
@@ -216,8 +216,8 @@ function withServiceNames(
     taken.add(service)
     return {...rest, ...defined({listedAs}), service}
   })
-  // A service in the config file may now refer to a new guest, because its old guest was deleted. Drop the old guest's
-  // entry, so that the new guest inherits its backups.
+  // If a new guest has taken over the service name of a deleted guest, drop the deleted guest's record. The new guest
+  // then inherits the service's backups.
   const inUse = new Set(named.flatMap(({isGone, service}) => (isGone ? [] : service)))
   return named.filter(({isGone, service}) => !isGone || !inUse.has(service))
 }

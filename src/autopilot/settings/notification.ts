@@ -46,7 +46,7 @@ export const EVENTS = {
   quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
   node_down: {severity: 'critical', title: 'down', topic: 'health'},
   file_not_used: {severity: 'warning', title: 'changes not applied', topic: 'health'},
-  /** This event needs no alert title of its own, because each problem that `homelab doctor` finds already has one. */
+  /** The title is empty, because each problem that `homelab doctor` finds has its own title. */
   cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
   channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
   restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},

@@ -185,7 +185,8 @@ export interface Installer {
    */
   readonly probeTimeoutMs?: number | undefined
   /**
-   * Checks that the service is ready for its health checks after an update, for example that its guest has restarted.
+   * Checks that the service has come back after an update, for example that its guest has restarted. The health checks
+   * run after this.
    */
   probe(): Promise<Result<void, Failure>>
 }

@@ -7,7 +7,10 @@ import {repositoryAddress} from '../settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settings/settings.js'
 import {isFolderResponsive} from '../state/backup-folder.js'
 
-/** Entries that the autopilot, Proxmox VE and filesystems create in a backup folder. */
+/**
+ * Matches the names of the files and folders in a backup folder that are not user data. They are created by the
+ * autopilot, Proxmox VE or the filesystem.
+ */
 const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
 const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
 
@@ -45,7 +48,7 @@ export function excludedFolders(
   })
 }
 
-/** Returns the path of a local file, and every other path below `paths` that reaches it through symbolic links. */
+/** Returns all paths by which a local file can be reached: its own, and those through symbolic links in `paths`. */
 export function namesOf(file: string, paths: readonly string[]): string[] {
   const real = realPath(file)
   const aliases = paths

@@ -117,8 +117,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 }
 
 /**
- * Combines the backup's entries for paths and for databases. A path that holds only a database may be empty in the
- * backup, because a dump replaces its files. If its disk is gone, the database is reported as missing instead.
+ * Merges the list of backed-up paths with the list of databases. A path that contains a database is allowed to be empty
+ * in the backup, because a dump replaces the database files. If that path's disk is gone, the database is reported as
+ * missing instead.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

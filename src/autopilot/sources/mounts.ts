@@ -11,7 +11,10 @@ const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/
 export interface Disks {
   /** The mount points of all disks and network shares of the host. */
   readonly mounted: readonly string[]
-  /** The mount points from /etc/fstab that are above, at or below the paths, and where nothing is mounted. */
+  /**
+   * The mount points in /etc/fstab that have nothing mounted. Includes only those that contain, equal or lie inside a
+   * backed-up path.
+   */
   readonly missing: readonly string[]
 }
 

@@ -9,19 +9,25 @@ import type {ServiceFiles} from './kind.js'
 import type {Selection} from './selection.js'
 import {tarStream} from './tar-stream.js'
 
-/** Files that were staged on the service's host for this backup. `folder + path` is stored as `path`. */
+/**
+ * Temporary files, such as database dumps, that were created on the service's host for this backup. The file at `folder
+ * + path` appears in the backup as `path`.
+ */
 export interface Overlay {
   readonly folder: string
   /**
-   * The temporary copies and dumps to add to the backup, none inside another. Each replaces the original at its path,
-   * and exclude patterns do not apply to them.
+   * The paths of the temporary copies and dumps to add to the backup. Each replaces the original at that path. The
+   * paths must not be nested, and exclude patterns do not apply to them.
    */
   readonly paths: readonly string[]
   /** Original files and directories to omit from the backup. Each is a backed-up path or lies below one. */
   readonly omitted: readonly string[]
 }
 
-/** True if a destination such as restic may read the files itself, instead of a tar archive of them. */
+/**
+ * True if a destination such as restic may read the files directly from disk, instead of receiving them as a tar
+ * archive.
+ */
 export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceFiles): boolean {
   return host === undefined && (paths.length > 0 || files.allowsDirectRead === true)
 }
@@ -46,7 +52,8 @@ export function payloadOf(
 
   const packed = {...originals, host: service.host, staged}
   const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
-  // restic can add a folder at the top of a snapshot, but it cannot replace a file within a directory that it reads.
+  // Let restic read the files directly only if no file has to be swapped for a temporary copy. restic can add a
+  // top-level folder to a snapshot, but cannot substitute individual files.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
   const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
   return {

@@ -9,8 +9,11 @@ import {disksOf} from './mounts.js'
 import type {Selection} from './selection.js'
 
 /**
- * Shell script that prints three records for each path: its real path, the inode and birth time of a directory, and one
- * file if it is a Docker volume. The device number is left out, because it can change with every boot.
+ * Shell script that prints three records for each path:
+ * 1. its real path
+ * 2. its inode and birth time, if it is a directory
+ * 3. the name of one file in it, if it is a Docker volume
+ * The device number is left out, because it can change with every boot.
  */
 const DESCRIBE = `for path; do
 printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
@@ -28,13 +31,13 @@ interface Description {
 
 export interface Roots {
   readonly components: readonly Component[]
-  /** The backed-up paths without symbolic links. */
+  /** The backed-up paths, with symbolic links resolved. */
   readonly realPaths: readonly string[]
 }
 
 /**
- * Returns an entry in the backup's list of contents for each backed-up path. Each disk mounted below such a path gets
- * its own entry, because it can go missing separately. Fails like `Programs.run`.
+ * Describes each backed-up path as a component of the backup. A disk that is mounted below such a path is a separate
+ * component, because it can go missing on its own. Fails like `Programs.run`.
  * @param previous the components of the previous backup
  */
 export function rootComponents(
@@ -60,8 +63,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // Track a symbolic link's target under the name of the link. Otherwise, pointing the link elsewhere would look
-      // like a lost path.
+      // Allow a symbolic link's target to disappear from later backups, because its files are tracked under the link's
+      // name. Otherwise, pointing the link elsewhere would look like data loss.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
@@ -88,7 +91,7 @@ export function rootComponents(
   })
 }
 
-/** True if a backed-up path has ever contained files. If so, every backup in which it is empty reports that. */
+/** True if a backed-up path has ever contained files. If such a path is empty later, each backup reports that. */
 export function wasUsed(name: string, previous: readonly Component[]): boolean {
   const component = previous.find((candidate) => candidate.name === name && candidate.leftOut === undefined)
   return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)

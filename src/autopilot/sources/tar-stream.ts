@@ -51,12 +51,12 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
     tar.stop()
     tar.process.stdout.destroy()
     await tar.ended
-    // tar was killed because the sink stopped reading, so ignore tar's own failure.
+    // The destination stopped reading, which killed tar. Report the destination's failure instead of tar's.
     return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
   }
 
   const ended = await tar.ended
-  // Report tar's failure first. A sink that has read everything may have failed only because tar did.
+  // Report tar's failure first, because it may be the reason why the destination rejected the archive.
   const failed = failureOfProgram(program, ended, TAR_ACCEPTED)
   if (failed !== undefined) return err(failed)
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')
@@ -68,7 +68,7 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
 
 function start(program: Program, programs: Programs): Running {
   const running = startWithoutInput(program, programs)
-  // Node discards the unread output of a program that exits, unless there is a listener. The sink may start reading late.
+  // Add a listener, so that Node keeps the output if the program exits before the destination starts reading it.
   running.process.stdout.on('readable', () => {})
   return running
 }

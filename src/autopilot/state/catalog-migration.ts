@@ -4,9 +4,8 @@ const RECEIPT = `json_patch('{}', json_object(
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
 /**
- * SQL that converts a backup's verification status from the old table into a list of check results. In the old table,
- * an empty `trace` column meant that the backup was modified. Such a backup gets an empty list, so that it is verified
- * again.
+ * SQL that migrates a backup's old verification status to a list of check results. An empty `trace` column used to mean
+ * that the backup was modified. Such a backup gets an empty list, so that it is verified again.
  */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(
@@ -16,8 +15,8 @@ const OBSERVATIONS = `case
     'kind', 'read', 'at', checked_at, 'sizeBytes', size_bytes, 'checksum', checksum, 'fingerprint', trace))) end`
 
 /**
- * SQL that derives where a backup is stored. A Proxmox volume ID starts with the name of its storage. Other backups had
- * no recorded address, so the next scan of their destination fills it in.
+ * SQL that fills in a backup's storage address during the migration. For a Proxmox backup, it is taken from the volume
+ * ID. Other backups get their exact address at the next scan of their destination.
  */
 const ADDRESS = `case
   when id glob '*:backup/*' then 'storage ' || substr(id, 1, instr(id, ':') - 1)

@@ -129,8 +129,10 @@ class SqliteError extends Error {}
 
 interface Connection {
   /**
-   * Where the database lives. If `disk` fails, it falls back to a `copy` in memory, and if that fails, to an `empty`
-   * in-memory database.
+   * Where the database is kept.
+   * - `disk`: in its file, as normal.
+   * - `copy`: in an in-memory copy, because the file cannot be used.
+   * - `empty`: in an empty in-memory database, because the copy failed too.
    */
   readonly mode: 'copy' | 'disk' | 'empty'
   readonly sqlite: Sqlite

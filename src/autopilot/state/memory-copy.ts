@@ -65,9 +65,9 @@ export function contentsOf(sqlite: Sqlite): Contents {
 }
 
 /**
- * Writes the changes of the in-memory database back to the database on disk. They are found by comparing with its
- * initial rows (`baseline`). Changes that other processes made to other rows are kept. Must be called in a transaction
- * of `disk`.
+ * Writes the changes made in the in-memory database back to the database on disk. Only rows that differ from the
+ * initial state (`baseline`) are written, so other processes' changes to other rows are kept. Must be called in a
+ * transaction of `disk`.
  */
 export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): void {
   disk.exec('pragma defer_foreign_keys = on')
@@ -84,7 +84,7 @@ export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): voi
   }
 }
 
-/** Returns quoted table names. */
+/** Returns the names of all tables, quoted for use in SQL. */
 function tablesOf(sqlite: Sqlite): string[] {
   const sql = "select name from main.sqlite_schema where type = 'table' and name not glob 'sqlite_*'"
   return quotedNames(sqlite.prepare(sql).all())

@@ -18,7 +18,7 @@ export class QueryCache {
     return results.get(query) as T
   }
 
-  /** Drops the cached results for every table that a write statement mentions. */
+  /** Drops the cached results of all queries on the tables that a write statement mentions. */
   invalidate(sql: string): void {
     for (const names of this.#results.keys())
       if (names.split(',').some((table) => sql.includes(table))) this.#results.delete(names)

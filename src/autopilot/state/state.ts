@@ -154,9 +154,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if a job run belongs to this installation, and not to another one that shares the backup storage. Runs
-   * recorded in this database belong to it. So do runs older than this database, because an earlier database may have
-   * been lost.
+   * True if a job run was made by this installation, and not by another one that shares the backup storage. A run
+   * counts as ours if this database has a record of it. Runs older than the database count too, because an earlier
+   * database may have been lost.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -202,7 +202,8 @@ export class AutopilotState {
    * @param before only consider runs earlier than this one
    */
   lastStep(service: string, kind: RunKind, before = '~'): ServiceStep | undefined {
-    // `cross join` makes SQLite read the runs first, in the order of the index, so that it can stop at the newest.
+    // `cross join` forces SQLite to scan the `runs` table first, in index order. It can then stop at the first match,
+    // which is the newest.
     const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
       where kind = ? and id < ? and runs.started_at <= ? and (state <> 'done' or steps.started_at is not null)
       order by id desc limit 1`

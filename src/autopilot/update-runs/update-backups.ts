@@ -30,8 +30,8 @@ export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
 }
 
 /**
- * Creates and restores pre-update backups. Each backup or restore is a separate run that shares the lock of its
- * `parent`, the update or rollback run.
+ * Creates and restores pre-update backups. Each backup or restore is recorded as its own run, and shares the service
+ * lock with the update or rollback that started it (`parent`).
  */
 export class UpdateBackups {
   constructor(private readonly autopilot: Autopilot) {}
@@ -62,7 +62,7 @@ export class UpdateBackups {
     })
   }
 
-  /** Completes the backup of an interrupted update, which may have left containers paused or stopped. */
+  /** Finishes a pre-update backup that was interrupted, because it may have left containers paused or stopped. */
   async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
     const backupRun = this.autopilot.state.step(parent, name)?.result?.['backupRun']
     if (typeof backupRun !== 'string') return

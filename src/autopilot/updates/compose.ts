@@ -25,8 +25,8 @@ for id in $ids; do
   done
 done`
 /**
- * Maximum length of a chain of containers that share each other's namespaces, and so the number of rounds needed to
- * recreate them.
+ * Containers can share another container's namespaces, which forms a chain. This is the maximum length of such a chain.
+ * Recreating the containers takes one round per link.
  */
 const MAX_LINKS = 5
 

@@ -27,7 +27,8 @@ const REFUSALS = dictionary({
   114: 'the container has too little free space',
 })
 const MAX_LINE_LENGTH = 500
-// Check marks, crosses and the arrow are escaped, because bundles must be ASCII and the build does not escape patterns.
+// These patterns use Unicode escapes for check marks, crosses and the arrow. The bundled program must be ASCII, and the
+// build does not escape regular expressions.
 const SUCCESS_MARK = /^[\u2713\u2714]/
 const ERROR_MARK = /^[\u2716\u2717]/
 const NEW_VERSION = /Update available: (.+) (\S+) (?:\u2192|->) (\S+)$/

@@ -8,10 +8,7 @@ import {damagedTrees, tallyTrees} from './trees.js'
 import {criticalFileLosses} from './vital.js'
 import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
-/**
- * How many backups one report of lost files may keep from deletion. If more are needed, a new report is opened, which
- * sends a new alert.
- */
+/** One alert about lost files may keep at most this many backups from deletion. Further losses open a new alert. */
 const MAX_HOLDS = 4
 
 export interface FileContext {
@@ -19,14 +16,14 @@ export interface FileContext {
   /** The backed-up paths of the service that are expected to contain files. */
   readonly roots: readonly string[]
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
-  /** True if a file should be neither counted nor reported in the comparison with the backup `earlier`. */
+  /** True if a file should be ignored when the new backup is compared with the backup `earlier`. */
   readonly isIgnored: (path: string, earlier: Hold) => boolean
   readonly isRoutine: (loss: Loss) => boolean
 }
 
 /**
- * Filters the lost files of a comparison. Drops files that are ignored or routinely deleted, and files whose backup is
- * already kept from deletion because of an earlier alert.
+ * Returns the lost files that still need to be reported. Omits files that are ignored, routinely deleted, or covered by
+ * an earlier alert.
  */
 export function unexplainedLosses(
   comparison: Comparison,
@@ -47,8 +44,8 @@ export function unexplainedLosses(
 }
 
 /**
- * Adds a finding (a notice to the user) for each directory that has lost many files.
- * @param comparisons of the new backup with the previous backup and with older reference backups, newest first
+ * Reports each directory that has lost many files, by adding it to the list of open problems.
+ * @param comparisons the results of comparing the new backup with older backups, newest first
  */
 export function withLosses(
   open: readonly FindingDraft[],
@@ -60,8 +57,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // A single backup may not contain every lost file, so keep more backups from deletion: older ones if the files
-      // disappeared gradually, and newer ones if files were added in between.
+      // One backup may not contain all the lost files, for example if they disappeared gradually. Keep other backups
+      // from deletion too, if they are needed to restore the rest.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -122,8 +119,8 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
 }
 
 /**
- * True if sibling directories, such as daily folders, are disappearing one by one. Their parent is then reported once
- * instead.
+ * True if directories with the same parent, such as daily folders, are disappearing one by one. The user then gets one
+ * alert for the parent instead of one per directory.
  */
 function areSiblingsDisappearing(
   tree: string,
@@ -145,16 +142,16 @@ function areSiblingsDisappearing(
 }
 
 /**
- * True if a file was merely edited again. Keeping another backup from deletion for each version of such a file is not
- * worthwhile.
+ * True if a file that was already reported as overwritten has been edited again. Its intermediate versions are not
+ * worth keeping extra backups for.
  */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
 }
 
 /**
- * Adds a new finding to the list. If an open finding already covers the same directory, merges the two instead, so that
- * it also keeps the new finding's backup from deletion.
+ * Adds a problem to the list of open problems. If its directory has already been reported, the two problems are merged,
+ * and the backups of both are kept from deletion.
  */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
@@ -171,8 +168,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Updates the number of lost files in a finding. Of the backups that the finding keeps from deletion, the one with the
- * most lost files is used for the count and listed first.
+ * Recounts the files in a report of lost files. The count comes from the kept backup that contains the most lost files.
+ * That backup is moved to the front of the report's list.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

@@ -3,16 +3,18 @@ import {FileStore} from './file-store.js'
 import {RowSelection} from './selection.js'
 
 /**
- * The file list of a backup, kept in compact form in a `FileStore`. Iterating over the table gives all entries, but the
- * other methods see only regular files and hard links. If a path is listed twice, those methods use the later entry.
+ * The file list of a backup, stored compactly to save memory. Iteration yields entries of all types. The other methods
+ * see only regular files and hard links, and use the later entry if a path is listed twice.
  */
 export class FileTable implements Iterable<FileEntry> {
   #rows: Int32Array
   #rowCount = 0
-  /** The rows of the files, in the order of the list. */
+  /** The row number of each file in the `FileStore`, in list order. */
   #fileRows: Int32Array
   #fileCount = 0
-  /** For each path ID, the index in `#fileRows` plus one. Zero means that the table has no such file. */
+  /**
+   * Maps a path ID to the file's position in `#fileRows`, counted from 1. Zero means that the table has no such file.
+   */
   #positions: Int32Array
 
   constructor(readonly store = new FileStore()) {
@@ -21,7 +23,10 @@ export class FileTable implements Iterable<FileEntry> {
     this.#positions = new Int32Array(store.pathCount)
   }
 
-  /** Converts a file list to a table in the given store. A table that already uses that store is returned as it is. */
+  /**
+   * Converts a file list to a `FileTable` in the given store. If the list is already such a table, it is returned
+   * unchanged.
+   */
   static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
     const table = new FileTable(store)
@@ -61,8 +66,8 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Returns the files for which `isChanged` is true. Files with identical entries in both tables are skipped without
-   * calling it.
+   * Compares this file list with another, and returns the files for which `isChanged` is true. Files with identical
+   * entries in both lists are skipped.
    * @param other a table in the same store
    * @param suspects paths that may have changed although their entries are identical
    */

@@ -53,7 +53,7 @@ export class RowSelection<T> implements Iterable<T> {
     return Array.from(this.rows.subarray(0, count), (row) => this.itemAt(row))
   }
 
-  /** Returns this list without the items of `other`, which must be a subset in the same order. */
+  /** Returns this list without the items of `other`. `other` must be a subset of this list, in the same order. */
   without(other: RowSelection<unknown>): RowSelection<T> {
     let next = 0
     return this.filter((_, row) => {

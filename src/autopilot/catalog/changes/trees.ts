@@ -10,8 +10,8 @@ import {parentOf} from './paths.js'
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
 /**
- * A directory is reported when it has lost a third of its files. If at least this many files are lost, a quarter is
- * enough.
+ * A directory normally triggers an alert when it loses a third of its files. If at least this many files are lost,
+ * losing a quarter is enough.
  */
 const MANY_FILES = 25
 /** If more than this many subdirectories have lost many files, their parent directory is reported instead. */
@@ -25,12 +25,15 @@ export interface Tally {
   gone: number
 }
 
-/** A directory with the counts of all files below it, or a single critical file such as a database. */
+/**
+ * A directory with the total and lost file counts of its subtree. Can also stand for one critical file, such as a
+ * database.
+ */
 export interface Tree extends Tally {
   readonly name: string
   readonly parent: Tree | undefined
   readonly children: Map<string, Tree>
-  /** Counts only the files directly in the directory. */
+  /** The file counts of this directory alone, without its subdirectories. */
   readonly own: Tally
   isVital: boolean
 }

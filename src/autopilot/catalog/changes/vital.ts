@@ -7,14 +7,16 @@ import type {RowSelection} from './selection.js'
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
 /**
- * In a backed-up folder with at most this many files, losing the main file is reported even if it is not named like a
- * database.
+ * A backed-up folder with at most this many files counts as small. Losing the main file of a small folder triggers an
+ * alert.
  */
 const MAX_SMALL_COMPONENT_FILES = 10
 
 /**
- * Returns the paths whose loss must be reported even though few files are affected. These are main database files,
- * folders with few files that lost most of them, and the file that had most of such a folder's data.
+ * Returns the lost paths that are important enough to report on their own:
+ * - main database files
+ * - small folders that lost most of their files
+ * - a file that held most of a small folder's data
  * @param files the files of the earlier backup that are being checked
  * @param roots the backed-up paths of the service
  */

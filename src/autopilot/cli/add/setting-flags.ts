@@ -49,8 +49,8 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
     if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
-    // A setting that is named after its check type, such as `command`, is required on the command line. It is optional
-    // only in the config file, which has alternative keys for it.
+    // Require the flag that has the same name as the check type, such as `--command`. The schema marks that setting as
+    // optional only because the config file has alternative keys for it.
     const isRequired = inner === setting || key === type
     return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
   })

@@ -46,8 +46,8 @@ export class DeployedAccess extends Service {
   }
 
   /**
-   * Creates an API token and returns its secret. An existing token with the same name is replaced, because its secret
-   * cannot be read again.
+   * Creates an API token and returns its secret. Any existing token with the same name is replaced, because Proxmox VE
+   * shows a secret only once.
    */
   newToken(container: string, options: WaitOptions): Async<string> {
     const parameters = {privsep: '1', comment: `Autopilot in the container ${container}`}
@@ -124,7 +124,7 @@ export class DeployedAccess extends Service {
         return acl
       }
 
-      // A token from an older version has no ACL of its own, and relies on its user's role on `/`.
+      // API tokens created by older versions of homelab have no ACL of their own. They use their user's role on `/`.
       const unseparated: Acl = new Map([['/', aclOf(DEPLOYED_USER).get('/') ?? []]])
       const tokens = new Map<string, Acl>()
       for (const {id = '', privilegeSeparation} of yield* service.list(TOKEN, CLUSTER))

@@ -277,7 +277,7 @@ export class Deployment {
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
     return inside.run('archive the autopilot state', pack).andThen((text) => {
-      // After an interrupted deployment, the container may have no state folder. In that case, keep the copy of the
+      // An interrupted deployment can leave a container without a state folder. In that case, do not overwrite the
       // state that was saved on this machine earlier.
       if (text !== 'packed') return okAsync(undefined)
       fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})

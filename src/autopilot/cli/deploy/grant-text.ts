@@ -4,7 +4,9 @@ import type {ApiGrant} from './grants.js'
 const WIDTH = 78
 const MAX_NAMES = 4
 
-/** Extra operations that a privilege also allows, because Proxmox VE has no narrower privilege. */
+/**
+ * Warnings for privileges that allow more than the autopilot needs. Proxmox VE has no narrower alternatives to them.
+ */
 const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: string])[] = [
   [
     /^\/vms/,
@@ -25,8 +27,8 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
 ]
 
 /**
- * Extra operations that the autopilot's privileges allow before Proxmox VE 9. From version 9 on, creating a privileged
- * container also requires Sys.Modify (`create_vm` in pve-container).
+ * Warnings for privileges that allow too much before Proxmox VE 9. From version 9 on, creating a privileged container
+ * also requires Sys.Modify (see `create_vm` in pve-container).
  */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [
@@ -43,7 +45,7 @@ interface AccessChange {
 }
 
 /**
- * Returns warnings about operations that the granted privileges allow beyond what the autopilot needs.
+ * Returns warnings about granted privileges that are broader than necessary.
  * @param release major release of Proxmox VE
  */
 export function sideEffects(grants: readonly ApiGrant[], release: number): string[] {

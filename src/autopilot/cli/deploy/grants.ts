@@ -2,8 +2,8 @@ import {naturalOrder} from '../../../domain/text/natural-order.js'
 import type {AccessNeeds, PrivilegeNeed, Purpose} from './needs.js'
 
 /**
- * The privileges of one login, by ACL path. Subpaths inherit them, unless they have their own entry (`roles` in
- * pve-access-control).
+ * The privileges of one user or token, by ACL path. A subpath without its own entry inherits from its parent (see
+ * `roles` in pve-access-control).
  */
 export type Acl = ReadonlyMap<string, readonly string[]>
 

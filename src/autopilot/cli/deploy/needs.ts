@@ -15,7 +15,7 @@ export interface GuestFacts {
   readonly config?: Readonly<Record<string, unknown>>
   /** The Proxmox storages that receive the guest's backups and copies. */
   readonly backupStorages: readonly string[]
-  /** True if the API login cannot restore all of the guest's settings, or cannot remove them from a test guest. */
+  /** True if the guest has settings that require root, either to restore them or to remove them from a test guest. */
   readonly needsRoot: boolean
 }
 
@@ -52,14 +52,11 @@ export interface Need {
   readonly purpose: Purpose
   /** The service that needs the access. Absent for cluster-wide needs. */
   readonly service?: string
-  /**
-   * The service's guest. `vmid` is absent if the entry stands for guests that are created later and then backed up
-   * automatically.
-   */
+  /** The guest that the access is needed for. `vmid` is absent if the access is for guests that do not exist yet. */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
   /**
-   * Set if the access is for guests that do not exist yet. `deploy` grants it in advance, but it is not reported as a
-   * problem if it is missing.
+   * Set if the access is for guests that do not exist yet. `deploy` grants such access in advance, but lacking it is
+   * not reported as a problem.
    */
   readonly isAssumed?: true
 }
@@ -73,15 +70,17 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of the existing guests. They must not inherit the privileges that are granted in advance for guests
-   * created later.
+   * The VMIDs of the existing guests. The privileges that are granted in advance for future guests must not apply to
+   * these.
    */
   readonly vmids: readonly number[]
   /** The services whose guests the autopilot gets no privileges on, because their VMID is unknown. */
   readonly notFound: readonly string[]
   /** The services whose storages and bridges are unknown, because the guest is deleted or its node is offline. */
   readonly unread: readonly string[]
-  /** The reasons to run commands as root on the nodes over SSH. They apply to all nodes, because guests can migrate. */
+  /**
+   * The operations that need root SSH access to the nodes. Each needs access to all nodes, because guests can migrate.
+   */
   readonly nodes: readonly Need[]
   /** The hosts on which commands run over SSH. */
   readonly hosts: readonly RemoteHost[]
@@ -109,8 +108,8 @@ const EXPORT: Grants = [
   ['/mapping', 'Mapping.Audit'],
 ]
 /**
- * Privileges to restore as a new guest. The restore sends the name, NICs and container volumes as parameters, and
- * Proxmox VE checks each like a config change.
+ * The privileges needed to restore a backup as a new guest. They include config privileges, because the restore sets
+ * the guest's name, NICs and container volumes.
  */
 const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Network', 'VM.Config.Options']
 /**
@@ -282,7 +281,8 @@ function resourceGrants(
 export function namedHosts(settings: AutopilotSettings): Pick<AccessNeeds, 'hosts' | 'sftpHosts'> {
   const ofServices = settings.services.flatMap(({host, update}) => [host, update?.host])
   const checks = settings.monitoring.services.flatMap((service) => service.checks)
-  // In network health checks, `host` is a plain host name and not an SSH host.
+  // Ignore a `host` that is a string. In network health checks, it is the address to test, and not a host to log in to
+  // over SSH.
   const ofChecks = checks.map(({host}) => (typeof host === 'object' ? (host as RemoteHost) : undefined))
   const sftp = destinationsOf(settings).map(({backup}) => {
     const [, withPort, plain] = SFTP.exec(backup.repository ?? '') ?? []

@@ -14,8 +14,8 @@ import {DeployedKey} from './key.js'
 interface Removal {
   readonly name: string
   /**
-   * The autopilot's container, or undefined if it no longer exists. An error here explains why the container with that
-   * name is not trusted.
+   * The result of looking up the autopilot's container: undefined if it no longer exists, or an error if the container
+   * with that name cannot be trusted.
    */
   readonly found: Result<Guest | undefined, Failure>
   readonly record: DeploymentRecord | undefined
@@ -24,8 +24,8 @@ interface Removal {
 }
 
 /**
- * Error kinds which mean that a container has the autopilot's name but may not be the autopilot's. Other users can
- * cause these errors by naming their own containers that way.
+ * The error kinds for a container that has the expected name but may belong to someone else. Any Proxmox user can give
+ * a container that name.
  */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 

@@ -20,7 +20,7 @@ export function newOnHosts(
 function isSame(service: ServiceSettings, {host, name, nameSetting, settings = {}, type}: FoundService): boolean {
   const known = service as unknown as Readonly<Record<string, unknown>>
   const identity = nameSetting === undefined ? settings : {[nameSetting]: name}
-  // If a service in the config file does not name its Compose project, it matches any project in its folder.
+  // If a service in the config file has no `project` setting, it matches any Compose project in its folder.
   const hasIdentity = Object.entries(identity).every(
     ([key, value]) => (known[key] ?? (key === 'project' ? value : key === nameSetting && service.name)) === value,
   )

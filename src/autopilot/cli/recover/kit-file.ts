@@ -24,8 +24,8 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The config files. The recovery kit includes them only if a disaster could destroy every stored copy of the
-   * configuration but leave the backups intact.
+   * The contents of the config files. The recovery kit includes them only if the backups could survive a disaster that
+   * destroys every other copy of the configuration.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(

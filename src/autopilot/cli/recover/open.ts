@@ -44,9 +44,9 @@ export interface Installed {
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * Path of the temporary config file that the recovery works with. It is the recovered config, adapted to use the
-   * current cluster and the recovered signing key, and it lists each guest explicitly. Recovering from the same source
-   * always gives the same path.
+   * Path of the temporary config file for the recovery. It is the recovered config, changed to use the new cluster and
+   * the recovered signing key, and to list each guest explicitly. Recovering from the same source always gives the same
+   * path.
    */
   readonly configFile: string
   /**
@@ -203,10 +203,7 @@ function readFrom(
   })
 }
 
-/**
- * Builds a recovery bundle from the config files that a recovery kit contains. It contains them if the stored
- * configuration could be lost while the backups survive.
- */
+/** Builds a recovery bundle from the config files embedded in a recovery kit. */
 function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
   const index: BundleIndex = {
     version: 1,
@@ -286,7 +283,10 @@ function writeWorkingConfig(
   })
 }
 
-/** Loads config files in a scratch folder, because a running recovery may be using the working folder. */
+/**
+ * Loads config files from a temporary folder, to avoid disturbing a recovery that may be running in the regular working
+ * folder.
+ */
 function settingsIn(host: RecoveryHost, folder: string, files: readonly ConfigFile[]): Async<AutopilotSettings> {
   const scratch = `${folder}-${host.environment.unique()}`
   const settings = files.filter((file) => isSettings(file))
@@ -301,8 +301,8 @@ function isSettings(file: ConfigFile): boolean {
 }
 
 /**
- * Returns the recovery's working folder. Each `--before` time gets its own folder, because an earlier attempt may have
- * unpacked plugins and services that an intruder forged.
+ * Returns the recovery's working folder. Each `--before` time gets its own folder. This avoids reusing plugins and
+ * services from an earlier attempt, which an intruder may have forged.
  */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`

@@ -5,17 +5,18 @@ import {formOf} from '../request.js'
 import {hashOf} from './scopes.js'
 import {withoutSession} from './sessions.js'
 
-/** A secret that a browser offers in the login form or in a link. */
+/** A dashboard login attempt, made through the login form or a login link. */
 export interface LoginAttempt {
-  /** A token, or the code of a login link. */
+  /** The dashboard token, or the code from a login link. */
   readonly secret: string
   readonly isLoginLink: boolean
   /** Path and query of the page to open after the login. */
   readonly next: string
   /**
-   * True if the login needs an intermediate page that posts the secret. This keeps link previews from using up a
-   * single-use link. It is also needed after a click on another website, because browsers would not send the new
-   * `SameSite=Strict` cookie on a direct redirect.
+   * True if the login goes through an intermediate page that submits the secret by POST. There are two reasons for that
+   * page:
+   * - Link previews must not use up a single-use login link.
+   * - After a click on another website, browsers do not send the new `SameSite=Strict` cookie on a direct redirect.
    */
   readonly needsPost: boolean
 }
@@ -39,7 +40,7 @@ export async function loginAttemptOf(c: Context): Promise<LoginAttempt | undefin
   return {secret, isLoginLink, next: requestedPage(c), needsPost: isLoginLink || mayBeCrossSite(c)}
 }
 
-/** Returns the page to open after logging in, for a request that was sent to the login page instead of being served. */
+/** Returns the page that the user originally requested, so that it can be opened after the login. */
 export function requestedPage(c: Context): string {
   return c.req.method === 'GET' ? localPage(c.req.url) : '/'
 }

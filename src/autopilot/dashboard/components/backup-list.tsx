@@ -85,8 +85,8 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
 }
 
 /**
- * Shows why a backup is kept from deletion. `holder` is the ID of an unresolved problem, or `baseline` if the backup is
- * kept as a reference for detecting gradual data loss.
+ * Shows why a backup is kept from deletion. `holder` is either the ID of an unresolved problem or `baseline`, which
+ * marks a reference backup for detecting gradual data loss.
  */
 function Hold({holder}: {readonly holder: string}) {
   if (holder === 'baseline') return <State tone="held">kept to detect gradual file loss</State>

@@ -19,7 +19,7 @@ import {
 
 const HOUR_MS = 3_600_000
 const STRIP_HOURS = 24
-/** Longer tables omit the uptime charts, because each chart needs a database query. */
+/** Tables with more services than this show no uptime charts, because each chart needs a database query. */
 const MAX_CHARTS = 30
 
 export interface ServiceTableProps {

@@ -42,8 +42,8 @@ export function configurationText(settings: AutopilotSettings): string {
 }
 
 /**
- * Causes a compile error if the code for the configuration page does not handle every setting. Each new setting must
- * therefore be shown or hidden explicitly, and cannot leak a secret by default.
+ * Causes a compile error if the configuration page does not handle every setting. This forces developers to show or
+ * hide each new setting explicitly, so that no secret is shown by accident.
  */
 function assertComplete(_rest: Readonly<Record<string, never>>): void {}
 
@@ -187,8 +187,8 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
 }
 
 function monitoringOf(monitoring: MonitoringSettings): object {
-  // Two fields are left out of the displayed monitoring settings. `cluster` has no config key, and the health checks
-  // are shown under their services.
+  // Leave two fields out of the displayed monitoring settings: `cluster` cannot be set in the config file, and
+  // `services` is shown elsewhere on the page.
   const {cluster: _cluster, services: _services, ...shown} = monitoring
   const {failureThreshold, intervalMs, maintenance, successThreshold, uplink, ...rest} = shown
   assertComplete(rest)

@@ -45,8 +45,8 @@ export interface BackupRow {
   readonly sizeBytes: number
   readonly state: string
   /**
-   * Why the backup is kept from deletion: the IDs of unresolved problems, or `baseline` if it serves as a reference for
-   * detecting gradual data loss.
+   * Why the backup is kept from deletion. Each entry is the ID of an unresolved problem, or `baseline` for a reference
+   * backup that is used to detect gradual data loss.
    */
   readonly heldBy?: readonly string[]
 }

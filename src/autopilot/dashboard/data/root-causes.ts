@@ -13,7 +13,7 @@ export interface RootCause {
   readonly isDown: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
-  /** Names of the affected services for which this outage or shared problem is the most urgent one. */
+  /** Names of the services whose most urgent problem is explained by this root cause. */
   readonly explained: readonly string[]
 }
 
@@ -61,8 +61,8 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Healt
 
 function outageTitle(name: string, state: string | undefined): string {
   if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
-  // Capitalize the name for the title, unless it is a service name, which must keep its spelling. Only service names
-  // contain no space.
+  // Capitalize names such as `node pve1` for the title, but keep the spelling of service names. Service names are the
+  // only ones without a space.
   const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
   if (state === 'up') return `${subject} has just recovered`
   return `${subject} is ${state === 'down' ? 'down' : 'failing'}`

@@ -4,7 +4,7 @@ import type {ServiceView} from './service-views.js'
 
 /** A button on the page of a service. */
 export interface OfferedAction {
-  /** The last segment of the action's URL. */
+  /** The name of the dashboard action, which is also the last segment of its URL. */
   readonly name: string
   readonly label: string
   readonly query?: Readonly<Record<string, string>>
@@ -18,8 +18,8 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   const offered = Object.entries(actions).filter(
     ([name, action]) => service !== undefined && action.fits(service) && (applies[name] ?? true),
   )
-  // If a backup is kept because of suspected data loss, restoring it is the primary action. Its button is shown next to
-  // that problem instead of here.
+  // Highlight no button here if data loss is suspected. The main action is then to restore an older backup, and that
+  // button is shown next to the warning.
   const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
   const primary = preferred.find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, {isDestructive, label}]): OfferedAction => {

@@ -18,9 +18,11 @@ button{margin-top:.75rem;border-color:transparent;background:light-dark(#1f6f5c,
 `
 
 /**
- * Script of the login page. If the page was opened from a login link, it submits the link's secret. Otherwise it tries
- * to resume an existing session, because bookmarks and links in alerts lack the session's URL prefix.
- * `client/script.ts` saves that prefix in local storage, which applications on other ports cannot read.
+ * The browser script of the login page. If the page was opened from a login link, the script submits the link's secret.
+ * Otherwise it tries to resume an existing session.
+ *
+ * Each session has its own URL prefix, which bookmarks and links in alerts lack. `client/script.ts` saves the prefix in
+ * local storage, where applications on other ports cannot read it.
  */
 export const LOGIN_SCRIPT = String.raw`
 const form = document.forms[0]
@@ -42,7 +44,7 @@ export interface LoginForm {
   readonly next: string
   /** The secret from a login link. The login page submits it automatically. */
   readonly secret?: string
-  /** The kind of secret that the server has just rejected. */
+  /** Set after a failed login, to the kind of secret that was rejected. */
   readonly rejected?: keyof typeof REJECTIONS
 }
 

@@ -60,7 +60,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       facts.filter(([first]) => first === type).map(([, value = '']) => value)
     const namesOf = (type: string): string[] => valuesOf(type).map((hex) => Buffer.from(hex, 'hex').toString())
 
-    // MySQL lists folders such as lost+found as if they were databases, with this prefix.
+    // Skip names that start with `#mysql50#`. They are plain folders such as lost+found, which MySQL lists as
+    // databases.
     const readable = namesOf('database').filter((name) => !isSystemSchema(name) && !name.startsWith('#mysql50#'))
     const databases = declared?.database === undefined ? readable : [declared.database]
     const isAdmin = valuesOf('admin').length > 0
@@ -95,8 +96,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
 }
 
 /**
- * Decides which MySQL user accounts go into the dump. A local server needs every readable account, because a restore
- * replaces its whole data directory. A remote server keeps its accounts during a restore.
+ * Decides which MySQL user accounts to include in the dump. For a local server, include all readable accounts, because
+ * a restore replaces its whole data directory. A remote server keeps its accounts during a restore.
  */
 function accountsToDump(isAdmin: boolean, hasDirectory: boolean, database: string | undefined): 'all' | 'own' | 'none' {
   if (hasDirectory) return isAdmin ? 'all' : 'own'
@@ -109,7 +110,8 @@ function isSystemSchema(name: string): boolean {
 
 /** Finds databases that are missing from the dump although the data directory has tables for them. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
-  // Folder names encode most characters as @ and four hex digits. Letters such as ä have short codes, which are not decoded here.
+  // MySQL encodes most special characters in folder names as @ and four hex digits. Letters such as ä have shorter
+  // codes, which are not decoded here.
   const decode = (folder: string): string =>
     folder
       .replace(/@@@$/, '')
@@ -208,7 +210,7 @@ function parseRecords(output: string): string[][] {
 
 /**
  * Converts the output of a script to row counts by table.
- * @param records the count, the database and the table
+ * @param records one per table: row count, database name, table name
  */
 function rowCounts(records: readonly (readonly string[])[]): RowCounts {
   const entries = records.map(([count, ...names]) => [names.join('.'), Number(count)] as const)
@@ -216,8 +218,8 @@ function rowCounts(records: readonly (readonly string[])[]): RowCounts {
 }
 
 /**
- * Runs a MySQL shell script. If its error message contains a failure kind as a prefix, the returned failure gets that
- * kind.
+ * Runs a MySQL shell script. The script can choose the kind of the returned failure by prefixing its error message with
+ * `KIND: `.
  */
 function run(shell: Shell, script: string, options?: ScriptOptions): Async<string> {
   return shell.run(script, options).mapErr((failed) => {

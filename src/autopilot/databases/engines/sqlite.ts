@@ -26,7 +26,10 @@ try:
 except sqlite3.Error as error:
     sys.exit(str(error))`
 
-/** Defines `sql URI`, which runs the statements on stdin, and `snapshot URI`, which copies a database to `./copy`. */
+/**
+ * Defines two shell functions for SQLite. `sql URI` runs the statements on stdin. `snapshot URI` copies the database to
+ * `./copy`.
+ */
 const TOOLS = `if command -v sqlite3 >/dev/null; then
   sql() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }
   snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | sql "$1" >/dev/null; }
@@ -38,11 +41,13 @@ else
 fi`
 
 /**
- * Copies a database to `copy` in an empty folder, in the first of three ways that works:
- * 1. If it has no journal: byte for byte. Equal contents before and after a moment without a writer prove that the copy is consistent.
- * 2. In one read transaction. Without `begin`, the copy would start again after every commit.
- * 3. Byte for byte with its journals, which gives the state after a power failure. This needs neither a tool nor a lock.
- * A closed database in WAL mode is never opened, because a reader would leave a `-wal` and a `-shm` file beside it.
+ * Shell script that copies an SQLite database to the file `copy` in an empty folder. It tries three methods in order:
+ * 1. A plain file copy, if the database has no journal. The copy is consistent if the contents are the same before and
+ * after a moment without a writer.
+ * 2. SQLite's backup, in one read transaction. Without the transaction, it would restart after every commit.
+ * 3. A plain copy with the journals. This needs no tool or lock, and gives the same state as a power failure.
+ *
+ * A closed database in WAL mode is never opened, because that would leave `-wal` and `-shm` files behind.
  * $1: database, $2: its read-only URI, $3: folder
  */
 const COPY = `${TOOLS}
@@ -78,9 +83,10 @@ done
 exit 1`
 
 /**
- * Prints the result of an integrity check, and then the hex name and the row count of each table. Table names reach the second
- * statement only as quoted identifiers on one line.
- * $1: URI, $2: pragma
+ * Shell script that checks an SQLite database's integrity, and prints the result. It then prints each table's
+ * hex-encoded name and row count. To prevent SQL injection, table names are used only as quoted, single-line
+ * identifiers.
+ * $1: database URI, $2: the pragma that runs the check
  */
 const CHECK = `${TOOLS}
 [ -z "$no_tool" ] || { echo 'sqlite3 is not installed'; exit; }
@@ -97,7 +103,10 @@ true`
  */
 const UNCHECKABLE =
   /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
-/** Matches constraint violations. The application has stored invalid data, but the file is intact. */
+/**
+ * Matches constraint violations in SQLite's integrity check. They mean that the application stored invalid data, not
+ * that the file is damaged.
+ */
 const CONSTRAINT = /^(?:NULL value in|CHECK constraint failed|(?:NUMERIC|TEXT) value in|non-\w+ value in)/
 
 export interface SqliteCheck {

@@ -15,7 +15,7 @@ const BATCH_BYTES = 2 ** 20
 /** An archive that is being written to `NAME.part`. */
 export interface Draft {
   readonly folder: SharedFolder
-  /** The final file name. */
+  /** The file name that the archive gets once it is complete. */
   readonly archive: string
   readonly compression: Compression
 }

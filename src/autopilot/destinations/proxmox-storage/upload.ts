@@ -28,10 +28,7 @@ import {
   type StorageContext,
 } from './volumes.js'
 
-/**
- * How often to try vzdump. Another attempt is needed if someone else was already backing up the guest, so that the
- * attempt made no backup of its own.
- */
+/** Maximum number of vzdump attempts. An attempt makes no backup if another backup of the guest is already running. */
 const MAX_ATTEMPTS = 3
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
 
@@ -80,8 +77,8 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
 }
 
 /**
- * Fails if the guest has been replaced since the original backup. A copy on a Proxmox storage is really a new backup of
- * the live guest, so it would contain the wrong guest.
+ * Fails if the guest has been replaced by a different one since the original backup. This matters because a "copy" to a
+ * Proxmox storage is made by backing up the live guest again.
  */
 function checkOriginal({pve, service}: StorageContext, guest: Guest, original: string): Async<void> {
   if (parseBackupVolume(original)?.vmid === guest.vmid) return checkNotReplaced(pve, service, guest, original)
@@ -154,8 +151,8 @@ function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump
 }
 
 /**
- * Hashes a new archive that will be copied to a folder or repository. The copy gets signed, so it must not be made from
- * a file that someone has swapped in the meantime. Returns undefined without SSH access, which backups do not require.
+ * Computes the checksum of a new vzdump archive that will be copied later. The checksum detects an archive that was
+ * tampered with before the copy is made and signed. Returns undefined without SSH access to the node.
  */
 async function checksumForCopies(context: StorageContext, volume: MarkedVolume): Promise<string | undefined> {
   const {autopilot, destination, service} = context

@@ -22,7 +22,7 @@ const nodeSchema = z.object({
   uid: z.optional(z.number()),
   gid: z.optional(z.number()),
 })
-/** A line of `restic ls`. */
+/** One file or directory in the output of `restic ls`. */
 export type Node = z.infer<typeof nodeSchema>
 
 export type Entries = AsyncIterable<FileEntry> | Iterable<FileEntry>
@@ -91,8 +91,8 @@ export function changedDirectory(line: string): string | undefined {
 }
 
 /**
- * Returns the file list entries of an earlier snapshot that can be reused because their directory has not changed. They
- * are grouped by the topmost unchanged directory.
+ * Returns the entries of an earlier snapshot's file list that lie in unchanged directories, so that they can be reused.
+ * The entries are grouped by their topmost unchanged directory.
  * @param changed the changed directories, including all their parents
  */
 export function unchangedSubtrees(

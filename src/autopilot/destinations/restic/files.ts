@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Advances the `restic find` list to the given path, and returns its entry. The entries before it are missing from
-     * the `restic dump` archive, so they are passed to `onFile` without contents.
+     * Advances through the output of `restic find` to the given path, and returns its entry. Skipped entries are passed
+     * to `onFile` without contents, because `restic dump` has omitted them.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {

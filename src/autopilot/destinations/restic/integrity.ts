@@ -14,8 +14,8 @@ import {completeness, type CheckedRepository} from './repair.js'
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
 /**
- * Finds, records and repairs damage in a restic repository. Most methods fail only if a check could not run, and
- * callers get the damage from `damageOf`. `prepareWrite`, `readBack` and `confirmStored` also fail if there is damage.
+ * Finds, records and repairs damage in a restic repository. Use `damageOf` to get the results. Most methods fail only
+ * if a check could not run. `prepareWrite`, `readBack` and `confirmStored` also fail if they find damage.
  */
 export class Integrity {
   readonly #checked: CheckedRepository
@@ -61,14 +61,14 @@ export class Integrity {
   }
 
   /**
-   * Records that a snapshot could not be read. The repository is not repaired yet, because a repair removes pack files
-   * that a second restore attempt may still need.
+   * Records that a snapshot could not be read. It does not repair the repository yet, because a repair removes damaged
+   * packs that a second restore attempt may still need.
    */
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
-    // Recording new damage makes the next check download the entire remote repository. Avoid that if known damage
-    // already explains why the read failed.
+    // Do not record new damage if known damage already explains the failed read. Recording it would make the next check
+    // download the entire remote repository.
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
@@ -118,7 +118,7 @@ export class Integrity {
     )
   }
 
-  /** Checks the repository, and returns the damage of a snapshot. */
+  /** Checks the repository, and returns the damage that affects the given snapshot, if any. */
   verify(id: string, depth: 'full' | 'routine'): Async<Damage | undefined> {
     const isProven = (): boolean =>
       depth === 'routine' && this.#checked.isComplete === true && !this.damagedSnapshots().has(id)
@@ -202,8 +202,8 @@ export class Integrity {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Skip this check if the remote repository is already known to be damaged, because failing it would discard the new
-    // snapshot. `requireIntact` reports the damage and keeps the snapshot.
+    // Skip checking the new snapshot if the remote repository is already known to be damaged, because a failed check
+    // would discard the snapshot. `requireIntact` reports the damage instead.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -230,8 +230,8 @@ export class Integrity {
   }
 
   /**
-   * Runs `restic check` once per instance, reading data as well, because restic does not notice damaged packs
-   * otherwise. Then verifies the repository files that have changed.
+   * Runs `restic check` with data verification, at most once per instance. Without reading the data, restic would miss
+   * damaged packs. Afterwards, verifies the repository files that have changed.
    * @param depth `full` reads all data; `routine` reads only the share that is due today
    */
   #check(depth: 'full' | 'routine'): Async<void> {
@@ -244,8 +244,8 @@ export class Integrity {
   }
 
   /**
-   * Runs a check. If it finds damage that cannot be repaired, as on a read-only disk, the damage is recorded and no
-   * error is returned.
+   * Runs a repository check. Damage that cannot be repaired, for example on a read-only disk, is recorded instead of
+   * returned as an error.
    */
   #run(work: () => Async<unknown>): Async<void> {
     const {memory, repository} = this.#checked

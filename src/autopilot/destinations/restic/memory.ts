@@ -5,8 +5,8 @@ import {parseJson} from './messages.js'
 import {rotationSchema, type Rotation} from './read-back/slices.js'
 
 /**
- * How many hex digits of each pack ID are stored. This is enough to tell packs apart, and keeps the list for a 1 TB
- * repository at about 200 kB.
+ * How many hex digits of each restic pack ID are stored in the state database. This is enough to tell packs apart, and
+ * takes about 200 kB for a 1 TB repository.
  */
 const PACK_DIGITS = 12
 const idsSchema = z.array(z.string())
@@ -35,8 +35,9 @@ export class CheckHistory {
   ) {}
 
   /**
-   * Whether the repository has unrepaired damage. `yes`: any snapshot may be affected. `located`: the affected
-   * snapshots are known, and listed in a file in the repository's folder.
+   * Whether the repository has unrepaired damage.
+   * - `yes`: any snapshot may be affected.
+   * - `located`: the affected snapshots have been identified. A file in the repository's folder lists them.
    */
   get damage(): 'located' | 'no' | 'yes' {
     const value = this.state.rootId(`${this.key} damaged`)
@@ -53,14 +54,14 @@ export class CheckHistory {
   }
 
   /**
-   * How many times damage was recorded. An upload compares this counter to notice damage that another upload has
-   * repaired in the meantime.
+   * How many times damage was recorded in this repository. If the count changes during an upload, the repository was
+   * damaged in the meantime, even if it has since been repaired.
    */
   get damageCount(): number {
     return this.#read('damage count', z.int()) ?? 0
   }
 
-  /** Records damage that may be anywhere, so that the next check reads everything. */
+  /** Records that the repository is damaged at an unknown location, so that the next check reads all of its data. */
   recordDamage(cause: string): void {
     this.#write('damage count', this.damageCount + 1)
     this.#write('damaged packs', null)
@@ -96,7 +97,7 @@ export class CheckHistory {
     this.#write('damaged snapshots', [...new Set(ids)])
   }
 
-  /** False until the packs of a remote repository were listed for the first time. */
+  /** True once the packs of a remote repository have been listed at least once. */
   get knowsPacks(): boolean {
     return this.#read('packs', idsSchema) !== undefined
   }

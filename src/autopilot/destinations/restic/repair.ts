@@ -30,11 +30,11 @@ export interface CheckedRepository {
   readonly repository: Repository
   readonly destination: DestinationSettings
   readonly memory: CheckHistory
-  /** The cache for checks. Only a remote repository uses it. */
+  /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
   /** The message to show if too many repository files have changed to verify them while listing backups. */
   unread?: string | undefined
-  /** True if the latest check of this process found every snapshot complete. */
+  /** True if this process has checked the repository, and the latest check found no snapshot with missing data. */
   isComplete?: boolean
 }
 
@@ -183,12 +183,12 @@ export function incompleteSnapshots(checked: CheckedRepository): Async<string[]>
 export function snapshotsUsing(repository: Repository, damaged: readonly StoredFile[]): Async<string[]> {
   return safeTry(async function* () {
     if (damaged.length > MAX_SEARCHED_PACKS || damaged.some(({kind}) => kind !== 'data')) return ok([])
-    // Without the cache, restic also names the snapshots whose directories are unreadable.
+    // Disable the cache, so that `restic find` also reports the snapshots whose directory data is unreadable.
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // `restic find` reads the list of a pack's contents from the pack itself. If the index places that data in other
-    // packs, the file was overwritten with another pack, and the result cannot be trusted.
+    // Discard the result if `restic find` reports data that belongs to other packs. The damaged file was then
+    // overwritten with a different pack, so restic has searched for the wrong data.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

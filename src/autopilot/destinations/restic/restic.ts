@@ -67,7 +67,10 @@ export interface RunOptions {
   readonly isUrgent?: boolean
   /** Receives each line of the output, which is then not collected. */
   readonly onLine?: (line: string) => void
-  /** Writes the input, and returns whether it is complete. Called again if the repository was locked. */
+  /**
+   * Writes restic's stdin, and returns true if all input was written. Called again if the command is retried because
+   * the repository was locked.
+   */
   readonly feed?: (stdin: Writable) => Promise<boolean>
 }
 
@@ -76,7 +79,7 @@ export interface Outcome {
   readonly stderr: string
   readonly code?: number | undefined
   readonly failure?: Failure | undefined
-  /** Set if the failure came from the receiver of the output. */
+  /** Set if the failure came from the code that consumes restic's output, and not from restic. */
   readonly isSinkFailure?: true
 }
 
@@ -88,7 +91,9 @@ export interface ResticContext {
   readonly isImmutable: boolean
   /** False if restic cannot create a lock file, for example on a read-only disk. */
   canLock(): Promise<boolean>
-  /** Replaces a failure of restic with a more precise one, such as a disconnected disk. */
+  /**
+   * Converts a restic failure to a more specific one where possible, for example to say that the disk is disconnected.
+   */
   explain(failed: Failure, command: string | undefined): Failure
 }
 

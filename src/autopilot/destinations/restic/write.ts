@@ -59,7 +59,8 @@ export interface WriteContext {
   /** Collects the IDs of the snapshots that were created, so that they can be removed after a failure. */
   readonly uncommitted: Set<string>
   /**
-   * The final tags, for a snapshot that cannot be retagged later. By default, a snapshot is first tagged as unfinished.
+   * The tags to give the snapshot right away, if they cannot be changed later. If absent, the snapshot is tagged as
+   * unfinished at first.
    */
   readonly finalTags?: readonly string[]
 }
@@ -74,13 +75,16 @@ export interface Draft {
   /** Iterates over the files of the snapshot. Throws filesystem errors if the list is on disk. */
   readonly listEntries?: () => Entries
   readonly isSameAsParent?: boolean
-  /** False if restic has reported that every file of the parent snapshot is either unchanged or gone. */
+  /**
+   * False if restic has reported that no file was modified since the parent snapshot. Files may still have been
+   * deleted.
+   */
   readonly hasModifiedFiles?: boolean
 }
 
 interface BackupOutcome extends Outcome {
   readonly summary: z.infer<typeof summarySchema> | undefined
-  /** The directories with changes. The parents of a changed directory are always included. */
+  /** The directories that contain new or modified files, including all their parent directories. */
   readonly changedDirectories: ReadonlySet<string>
 }
 
@@ -170,7 +174,7 @@ export function writeStream(writing: WriteContext, stream: Stream): Async<Draft>
 
 interface Transfer {
   readonly result: Result<readonly string[], Failure>
-  /** True if restic stopped reading. */
+  /** True if restic closed its input before the whole stream was sent. */
   readonly isCutOff: boolean
   readonly entries: PackedEntries | undefined
   /** Why the stream is not a complete tar archive. */
@@ -197,7 +201,7 @@ async function send(stream: Stream, stdin: Writable): Promise<Transfer> {
 }
 
 /**
- * Runs `restic backup`, which saves an unfinished snapshot unless there are `finalTags`. Fails like `Restic.attempt`.
+ * Runs `restic backup`. The snapshot is tagged as unfinished, unless `finalTags` is set. Fails like `Restic.attempt`.
  */
 export function backUp(writing: WriteContext, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
   const {label, repository, service, transferOptions, uncommitted} = writing
@@ -225,7 +229,10 @@ export function backUp(writing: WriteContext, args: readonly string[], options: 
   })
 }
 
-/** True if all changed directories are known, and listing only them is quicker than listing everything. */
+/**
+ * True if restic has reported all changed directories, and there are few enough that listing them is quicker than
+ * listing the whole snapshot.
+ */
 function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories
   if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES)
@@ -271,8 +278,9 @@ function listSnapshot(
 }
 
 /**
- * Loads the snapshot that restic has just created, to get its full ID. Call it immediately: restic 0.14 reports only 8
- * digits, and given time, someone with the password could substitute a snapshot whose ID starts the same.
+ * Loads the snapshot that restic has just created, to get its full ID. restic 0.14 reports only the first 8 digits.
+ * Call this immediately, before anyone with the password has time to forge a snapshot with the same 8 digits.
+ *
  * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has disappeared.
  */
 export function loadSnapshot(

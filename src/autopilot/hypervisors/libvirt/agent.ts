@@ -11,8 +11,9 @@ const SCRIPT_MS = 120_000
 const PAUSE_MS = 250
 
 /**
- * Runs virsh with the request on stdin and without a history file, because the script of a health check may contain a
- * token. In this mode, virsh echoes its input, and its exit code does not show whether the command failed.
+ * Shell command that runs virsh with its request on stdin and its history file disabled. This protects health check
+ * scripts, which may contain tokens. In this mode, virsh echoes its input, and its exit code does not show whether the
+ * request failed.
  */
 const SESSION = 'export XDG_CACHE_HOME=/dev/null; virsh 2>&1 || :'
 
@@ -28,13 +29,13 @@ const statusSchema = z.object({
 export class GuestAgent {
   constructor(
     private readonly host: LibvirtHost,
-    /** The UUID of the domain, which needs no quoting. */
+    /** The UUID of the VM. Unlike its name, it needs no quoting in virsh commands. */
     private readonly uuid: string,
     private readonly clock: Clock,
     private readonly signal: AbortSignal,
   ) {}
 
-  /** Fails with `task-failed` if the agent does not answer. */
+  /** Pings the QEMU guest agent. Fails with `task-failed` if it does not answer. */
   ping(): Async<unknown> {
     return this.#request('guest-ping', {}, z.unknown())
   }

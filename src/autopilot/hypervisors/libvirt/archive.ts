@@ -63,14 +63,14 @@ export class DomainArchive {
     if (posix.dirname(path) === CONFIG_FOLDER && path.endsWith('.homelab')) this.#definition ??= start.toString()
   }
 
-  /** Returns the definition of the domain. Fails with `refused` if it is missing or malformed. */
+  /** Returns the VM's XML definition from the archive. Fails with `refused` if it is missing or malformed. */
   definition(): Async<Element> {
     const text = this.#definition
     const found = text === undefined ? err(unusable('it contains no VM definition')) : ok(text)
     return found.asyncAndThen(parseDomain)
   }
 
-  /** Resolves the symbolic links at a path, within the archive only. */
+  /** Follows the symbolic links at a path, using only the links in the archive and never the host's filesystem. */
   resolve(path: string): string {
     let resolved = path
     for (let count = 0; count < MAX_LINKS; count++) resolved = this.#links.get(resolved) ?? resolved

@@ -20,14 +20,14 @@ export const SAVE_DEFINITION =
 interface Inventory {
   readonly uuid: string
   /**
-   * The files of a libvirt VM, in backup order. The definition, UEFI variables and TPM state come before the disks,
-   * because the disk snapshot does not freeze them.
+   * The files of a libvirt VM, in backup order. The definition, UEFI variables and TPM state are read first, because
+   * they are not covered by the disk snapshot and can keep changing.
    */
   readonly paths: readonly string[]
   readonly leftOut: readonly LeftOut[]
 }
 
-/** Lists the files of a domain. Fails with `task-failed` or `not-found` if one of its images is missing. */
+/** Lists the files of a libvirt VM. Fails with `task-failed` or `not-found` if one of its disk images is missing. */
 export function takeInventory(service: ServiceSettings, domain: Domain): Async<Inventory> {
   const {host} = domain
   return safeTry(async function* () {
@@ -77,7 +77,7 @@ function freeze(domain: Domain): Async<void> {
   })
 }
 
-/** A domain is backed up as files: its definition, its UEFI variables, its TPM state and its disks. */
+/** A libvirt VM is backed up as files: its XML definition, UEFI variables, TPM state and disks. */
 export const domainFiles: ServiceFiles = {
   paths: async (service, programs) => takeInventory(service, domainOf(service, programs)).map(({paths}) => paths),
   hasDiskImages: true,

@@ -26,11 +26,11 @@ export interface Disk {
   readonly element: Element
   /** The device name in the guest, such as `vda`. */
   readonly target: string
-  /** The image that is written to, followed by its backing images. Empty if the disk is not a file. */
+  /** The disk's active image, followed by its backing images. Empty if the disk is not stored in a file. */
   readonly images: readonly Image[]
   /**
-   * True if libvirt's list of images may be incomplete, because the last image can name another backing file in its own
-   * header.
+   * True if the disk may have more backing images than libvirt lists. The last listed image can name a further backing
+   * file in its own header.
    */
   readonly isOpenEnded: boolean
   readonly isReadOnly: boolean
@@ -39,11 +39,14 @@ export interface Disk {
 /** A disk, device or shared folder of the VM that is not in the backup. */
 export interface LeftOut extends Component {
   readonly leftOut: string
-  /** Set for hardware and folders of the host, which are not data of the VM. */
+  /** Set for passed-through hardware and shared host folders, which are not part of the VM's data. */
   readonly belongsToHost?: true
 }
 
-/** Returns the path under which a backup stores the definition. libvirt ignores the file, because it is not named `.xml`. */
+/**
+ * Returns the path under which a backup stores a VM's XML definition. The name does not end in `.xml`, so libvirt
+ * ignores the file.
+ */
 export function definitionFile(domain: string): string {
   return `${CONFIG_FOLDER}/${domain}.homelab`
 }
@@ -106,8 +109,8 @@ export function nvramOf(domain: Element): Image | undefined {
 }
 
 /**
- * Returns the default path of the UEFI variables, or an empty string. For automatically chosen firmware, older versions
- * of libvirt name that file only while the domain runs.
+ * Returns the default path of a VM's UEFI variables, or an empty string. It is needed because older libvirt versions
+ * omit the path for a stopped VM whose firmware is chosen automatically.
  */
 function defaultNvramOf(domain: Element): string {
   const isUefi = attribute(find(domain, 'os'), 'firmware') === 'efi'
@@ -116,7 +119,7 @@ function defaultNvramOf(domain: Element): string {
   return `${NVRAM_FOLDER}/${textAt(domain, 'name')}_VARS.fd`
 }
 
-/** Returns the backend of the TPM that swtpm emulates. */
+/** Returns the `<backend>` element of the VM's emulated TPM, if it has one. */
 export function emulatedTpmOf(domain: Element): Element | undefined {
   return findAll(domain, 'devices/tpm/backend').find((backend) => attribute(backend, 'type') === 'emulator')
 }
@@ -190,7 +193,10 @@ function missingKey(owner: string): LeftOut {
   }
 }
 
-/** Names a device by its IDs if it has some, because the address of a USB device changes when it is plugged in again. */
+/**
+ * Returns a name for a passed-through device. Vendor and product IDs are preferred to the address, because a USB device
+ * gets a new address when it is plugged in again.
+ */
 function hostDeviceName(device: Element): string {
   const ids = ['source/vendor', 'source/product'].flatMap((path) => attribute(find(device, path), 'id') ?? [])
   const address = [...(find(device, 'source/address')?.attributes ?? [])].map(({value}) => value)

@@ -22,7 +22,7 @@ export interface HostImage extends Image {
   readonly dataFile?: string | undefined
 }
 
-/** The files besides the disks in which a domain keeps its state. They are created at its first start. */
+/** The files that hold a VM's UEFI variables and TPM state. They are created when the VM first starts. */
 export interface FirmwareState {
   readonly nvram: string | undefined
   /** The folder or file with the TPM state. */

@@ -6,12 +6,14 @@ import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
-// An overlay is a qcow2 file that takes all writes to a disk, so that the images below it stay unchanged. A disk may have
+// An overlay is a qcow2 file that receives all writes to a disk, so that the images below it stay unchanged. A disk can
+// have this chain of images:
 //
-//     DISK  <-  DISK.homelab-RUN (one per update snapshot)  <-  *.homelab (during a backup)
+// DISK <- DISK.homelab-RUN (one per update snapshot) <- *.homelab (during a backup)
 //
-// The overlay of an update is needed for as long as the state file of its run exists. All others are merged into the image
-// below them. libvirt records none of them as a snapshot, because it can revert external snapshots only since version 9.9.
+// An update's overlay is kept for as long as that update's saved state file exists. All other overlays are merged into
+// the image below them. Overlays are not registered as libvirt snapshots, because libvirt before 9.9 cannot revert to
+// external snapshots.
 
 const BACKUP_SUFFIX = '.homelab'
 const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
@@ -22,15 +24,16 @@ const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 export const UPDATE_OVERLAYS = '*.homelab-????????-??????-????'
 
 /**
- * Shell script that merges the overlay $3 into disk $2 of the running domain $1; further arguments are options. It
- * first aborts any job that a killed attempt left running.
+ * Shell script that merges a qcow2 overlay into a disk of a running VM. It first aborts any block job left over from a
+ * killed attempt.
+ * $1: VM, $2: disk, $3: overlay, other arguments: options for `virsh blockcommit`
  */
 const COMMIT_LIVE = `domain=$1 disk=$2 overlay=$3; shift 3
 virsh blockjob --domain "$domain" "$disk" --abort >/dev/null 2>&1
 virsh blockcommit --domain "$domain" "$disk" --shallow --wait "$@" && rm -f -- "$overlay"`
 /**
- * Shell script that merges the overlay $1 of a stopped domain into the image $2 with the format $3. $4 is the overlay
- * above it, if any.
+ * Shell script that merges a qcow2 overlay of a stopped VM into the image below it.
+ * $1: overlay, $2: image below it, $3: format of that image, $4: overlay above it, if any
  */
 const COMMIT_OFFLINE = `qemu-img commit -q -d -f qcow2 "$1" || exit
 [ -z "$4" ] || qemu-img rebase -u -f qcow2 -b "$2" -F "$3" "$4"`
@@ -98,9 +101,8 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
 }
 
 /**
- * Returns the qcow2 overlays that the autopilot has put on top of a disk, followed by the first other image. It does
- * not look below a snapshot that the user made, because that snapshot depends on the images below it. Fails like
- * `chainOf`.
+ * Returns the qcow2 overlays that the autopilot has added to a disk, followed by the image directly below them. It
+ * stops at any snapshot made by the user, whose backing images must stay unchanged. Fails like `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')

@@ -59,8 +59,8 @@ export function domainRestorer(
     return safeTry(async function* () {
       if (restored !== undefined) return ok(restored)
       if (before !== undefined || (yield* isDeleted(request))) {
-        // Record progress first, so that the next attempt does not create a second guest if this one is killed after
-        // defining the domain.
+        // Record progress before creating the VM. If this process is killed right after creating it, the next attempt
+        // must not create a second one.
         context.onProgress({before: {wasRunning: false, tasks: []}})
         return files.restore({...request, inPlace: true}, context)
       }

@@ -34,7 +34,10 @@ sync "$file.new" && mv -- "$file.new" "$file"`
 const LOAD_STATE = `tar --list --absolute-names --file="$1" >/dev/null || exit
 [ ! -d "$2" ] || find "$2/" -type f -delete || exit
 tar --extract --file="$1" --overwrite --keep-directory-symlink --preserve-permissions --numeric-owner --absolute-names`
-/** Shell script that replaces the overlay $1 with an empty one on top of the image $2 with the format $3. */
+/**
+ * Shell script that discards a qcow2 overlay's changes by replacing it with an empty one.
+ * $1: overlay, $2: its backing image, $3: format of the backing image
+ */
 const EMPTY_OVERLAY = 'qemu-img create -q -f qcow2 -b "$2" -F "$3" "$1.new" && mv -- "$1.new" "$1"'
 
 /** Returns why an update of the domain cannot be rolled back, or undefined if it can. */
@@ -111,8 +114,8 @@ function keep(domain: Domain, run: string): Async<RollbackPoint> {
     if (allowsInternalSnapshot(definition))
       return domain.virsh('snapshot-create-as', '--name', point.id, '--atomic').map(() => point)
 
-    // An in-place restore removes the pre-update overlays from the disks, but leaves the saved UEFI and TPM state files
-    // behind.
+    // Delete the saved UEFI and TPM state of updates that no longer have a disk overlay. An in-place restore removes
+    // the overlays, but leaves these files behind.
     const unused = (yield* savedRuns(domain, definition)).filter((saved) => !runs.includes(saved))
     yield* deleteStates(domain, definition, unused)
     const {nvram, tpm} = yield* firmwareStateOf(host, definition)
@@ -186,8 +189,8 @@ function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): 
     if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? '')))
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
-    // Delete the file that records the rollback point before merging its overlays. If the merge is interrupted, the
-    // half-merged image must not be offered for a rollback.
+    // Delete the record of the rollback point first, and merge its qcow2 overlays afterwards. That way, an interrupted
+    // merge cannot leave a half-merged image available for a rollback.
     yield* deleteStates(domain, definition, [run])
     return mergeOverlays(domain)
   })

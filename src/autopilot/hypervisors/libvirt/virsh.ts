@@ -25,7 +25,7 @@ export class LibvirtHost {
     readonly programs: Programs,
   ) {}
 
-  /** Returns a handle to the same host for cleanup, whose commands still run after Ctrl-C. */
+  /** Returns a copy of this host object whose commands still run after Ctrl-C. Use it for cleanup. */
   uninterruptible(): LibvirtHost {
     return new LibvirtHost(this.host, this.programs.uninterruptible())
   }
@@ -80,17 +80,17 @@ export class Domain {
     return this.virsh('domstate').map((text) => text.trim())
   }
 
-  /** Returns the devices and images that the domain uses now. */
+  /** Returns the VM's live XML definition, with the devices and images that it currently uses. */
   current(): Async<Element> {
     return this.virsh('dumpxml').andThen(parseDomain)
   }
 
-  /** Returns the definition for the next start, with its passwords. */
+  /** Returns the XML definition that the VM will use at its next start, including passwords. */
   persistent(): Async<Element> {
     return this.virsh('dumpxml', '--inactive', '--security-info').andThen(parseDomain)
   }
 
-  /** Like `persistent`, but returns undefined for a deleted domain. */
+  /** Returns the XML definition for the VM's next start, or undefined if the VM was deleted. */
   persistentIfExists(): Async<Element | undefined> {
     return this.exists().andThen((exists) => (exists ? this.persistent() : ok(undefined)))
   }

@@ -108,7 +108,7 @@ export class PluginHost {
   }
 
   components(guest: string): Async<Component[]> {
-    // JSON has no undefined values.
+    // The cast is safe, because values parsed from JSON are never undefined.
     return this.call('components', {guest}).map(({components}) => components as Component[])
   }
 

@@ -42,8 +42,8 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
 }
 
 /**
- * Returns the handle for a guest in a restore test. A single plugin action disconnects, boots and watches the guest. If
- * disconnecting were an optional flag, a plugin could ignore it and boot the guest on the live network.
+ * Returns the guest object for a restore test through a plugin. Disconnecting the network, booting and watching the
+ * guest are one plugin action. That way, a plugin cannot skip the disconnection by ignoring an optional flag.
  */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {

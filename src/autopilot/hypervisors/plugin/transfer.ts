@@ -13,22 +13,24 @@ import {isReplicaAtFault, tryFiles} from '../../sources/unpack.js'
 import {ArchiveCheck} from './archive-check.js'
 import {PluginHost} from './host.js'
 
-// Plugins exchange data through a named pipe, which any program can open. An extra file descriptor would not work: Node
-// creates it as a socket, which cannot be opened as /dev/fd/3. A helper process relays our end of the pipe, because
-// Node would block one thread of its pool per pipe.
+// Plugins exchange data through a named pipe, which any program can open. An extra file descriptor would not work,
+// because Node creates it as a socket, which cannot be opened as /dev/fd/3.
+//
+// A helper process (the relay) copies data to or from the pipe. Opening the pipe directly would block a thread in
+// Node's thread pool.
 
 /**
- * Shell script that copies the named pipe to stdout. It keeps the pipe open for writing until stdin closes, so that the
- * plugin can open and close the pipe repeatedly without ending the stream.
+ * Shell script that copies a named pipe to stdout. The script also holds the pipe's write end open until stdin closes.
+ * This lets the plugin close and reopen the pipe without ending the stream.
  */
 const READ_RELAY = 'exec 3<>"$0" 4<"$0" || exit; cat <&4 3>&- & read -r _; exec 3>&-; wait $!'
-/** Copies stdin to the pipe. */
+/** Shell script that copies stdin to a named pipe. */
 const WRITE_RELAY = 'exec cat >"$0"'
 
 interface Channel {
   readonly pipe: string
   readonly relay: Running
-  /** The plugin host for this transfer. `cancel` kills its plugin process. */
+  /** Runs the plugin for this transfer. Calling `cancel` kills the plugin's process. */
   readonly host: PluginHost
   cancel(): void
 }
@@ -100,7 +102,8 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
     let isCutOff = false
     const importing = withCleanup(
       cancellable.call('import', {guest, clone, pipe}, () => sentBytes),
-      // Stop the relay when the plugin exits, or it would wait forever for a plugin that never opened the pipe.
+      // When the plugin exits, stop the helper process that writes to the named pipe. If the plugin never opened the
+      // pipe, the helper would wait forever.
       async () => relay.stop(),
     )
     const read = await stream.read(async (chunks) => {
@@ -130,7 +133,10 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
     })
 }
 
-/** Creates a named pipe in a private folder, and starts its relay. Removes both afterwards. */
+/**
+ * Creates a named pipe in a private folder, starts a helper process that copies data through it, and calls `use`.
+ * Afterwards, stops the helper and deletes the pipe.
+ */
 function withChannel<T>(
   {plugin, programs}: PluginHost,
   script: string,
@@ -138,7 +144,7 @@ function withChannel<T>(
 ): Async<T> {
   const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
     const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
-    // If the relay's shell is terminated, stop the relay too, or its `cat` process would keep running.
+    // If the helper's shell is killed, stop its child processes too. Otherwise its `cat` would keep running.
     relay.process.once('exit', (code) => code !== 0 && relay.stop())
     const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})
     relay.stop()

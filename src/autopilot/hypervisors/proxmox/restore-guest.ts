@@ -23,7 +23,7 @@ interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
   /** Whether to start the restored guest. By default, it is started only if it is running now. */
   readonly start?: boolean
   readonly ssh?: NodeShell
-  /** The pool for a new guest. */
+  /** The Proxmox resource pool to which a new guest is added. */
   readonly pool?: string | undefined
 }
 

@@ -29,8 +29,8 @@ const ARCHIVE_NAME =
 export interface ArchiveName {
   readonly vmid: number
   /**
-   * Candidate file names for the uploaded archive, in order of preference. They vary the seconds in the original name's
-   * timestamp, in case that name is taken.
+   * File names to try for the uploaded archive, in order of preference. They differ in the seconds of their timestamp,
+   * in case the original name is taken.
    */
   readonly candidates: readonly string[]
 }
@@ -51,9 +51,12 @@ export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Recei
 }
 
 export interface StagingOptions {
-  /** The node that has to read the archive. By default, any node. */
+  /** The node that must be able to access the uploaded archive. By default, any node will do. */
   readonly node?: string | undefined
-  /** Called with the volume ID before the transfer. The volume only appears once it is complete. */
+  /**
+   * Called with the new volume's ID before the upload starts. The volume does not appear on the storage until the
+   * upload is complete.
+   */
   onChosen?(volume: string): void
 }
 
@@ -135,8 +138,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // With its own restricted API token, the autopilot must upload to a storage that it has privileges on. Otherwise
-      // it could not see the archive.
+      // If the autopilot uses its own restricted API token, skip storages on which the token has no privileges. It
+      // could not see an archive that was uploaded there.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

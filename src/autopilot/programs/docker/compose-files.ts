@@ -55,8 +55,8 @@ export function applicationPaths(
       // Bind mounts of services without a container are optional, because Docker creates the folders only at the first
       // start.
       ...notCreated.flatMap(({binds}) => binds),
-      // Back up the whole folder that holds a Portainer stack's relative bind mounts. Listing them individually would
-      // flag an empty one as a problem.
+      // Back up the whole folder that holds a Portainer stack's relative bind mounts. If each mount were backed up
+      // separately, an empty one would be reported as a problem.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
       ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
     ]

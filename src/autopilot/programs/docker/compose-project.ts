@@ -13,7 +13,7 @@ export interface ComposeService {
   readonly isBuilt?: true
   /** True for containers that run once before others start, e.g. to prepare a database. */
   readonly isJob: boolean
-  /** True if the service belongs to a profile, so it may never have been started. */
+  /** True if the service belongs to a Compose profile. Such a service is optional, and may never have been started. */
   readonly isOptional: boolean
   /** Paths on the host that are mounted in the container. */
   readonly binds: readonly string[]
@@ -49,9 +49,12 @@ export interface ComposeInvocation {
 export interface ComposeLocation {
   readonly path: string
   readonly host?: RemoteHost | undefined
-  /** Name of the project, if several were started from `path`. */
+  /** Name of the Compose project. Needed if several projects were started from `path`. */
   readonly project?: string | undefined
-  /** If set, the project is read with exactly these Compose options, and container labels are ignored. */
+  /**
+   * Explicit Compose options for reading the project. If set, they are used instead of the options in the container
+   * labels.
+   */
   readonly invocation?: ComposeInvocation | undefined
 }
 
@@ -88,10 +91,7 @@ export interface Container {
   readonly restarts: boolean
   /** Docker's restart policy, such as `on-failure`. */
   readonly restartPolicy?: string
-  /**
-   * True for a container that is meant to run once, such as a migration, and has exited with code 0. See
-   * `finishedJobs`.
-   */
+  /** True for a one-off container, such as a database migration, that has exited with code 0. See `finishedJobs`. */
   readonly isFinishedJob?: boolean
   /** True if Docker deletes the container when it exits (`--rm`). */
   readonly isAutoRemoved?: boolean

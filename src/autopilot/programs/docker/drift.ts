@@ -15,9 +15,8 @@ const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; prin
 const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 
 /**
- * Fails with `conflict` if `docker compose up` would recreate a container with different mounts, or without a variable
- * that it was started with. Shell variables leave no label, so the Compose files can differ from the running
- * containers.
+ * Fails with `conflict` if `docker compose up` would change a container's mounts or drop one of its variables. This can
+ * happen if the container was started with shell variables, which Docker does not record in its labels.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -28,7 +27,7 @@ export function checkRecreatable(project: ComposeProject, programs: Programs): R
   })
 }
 
-/** Fails with `conflict` if the mounts in the Compose files differ from those that the containers have or last had. */
+/** Fails with `conflict` if the Compose files specify different mounts than the containers last used. */
 export function checkMounts(project: ComposeProject, mounts: readonly ServiceMount[]): Result<void, Failure> {
   for (const {destination, service: name, source} of mounts) {
     const service = project.services.find((candidate) => candidate.name === name)
@@ -86,8 +85,8 @@ function lostVariables(
 }
 
 /**
- * Finds the variables that Compose files use but no env file defines. The map's keys are `SERVICE` for an image and
- * `SERVICE KEY` for an environment entry.
+ * Finds the variables that Compose files use but no env file defines. The result is keyed by where a variable is used:
+ * `SERVICE` for the image name, or `SERVICE KEY` for an environment entry.
  */
 function undefinedVariables(
   {host, invocation}: ComposeProject,

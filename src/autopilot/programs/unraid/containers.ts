@@ -12,13 +12,14 @@ type Async<T> = ResultAsync<T, Failure>
 const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
 
 /**
- * Shell script that recreates the container $2 with Unraid's script $1, after tagging the image $4 as $3. Unraid's
- * scripts set no exit code and may print passwords, so their output is discarded. They keep running if the connection
- * is lost.
+ * Shell script that recreates a container with one of Unraid's scripts. Those scripts set no exit code and may print
+ * passwords, so their output is discarded. They keep running if the connection is lost.
+ * $1: Unraid's script, $2: container, $3: tag to give the image first, $4: image
  *
- * `rebuild_container` would kill the container, so it is stopped cleanly first. `update_container` force-deletes the
- * previous image, which a rollback needs. Depending on the Unraid version, a temporary container that uses the image,
- * or the moved tag, prevents that.
+ * The container is stopped cleanly first, because `rebuild_container` would kill it.
+ *
+ * `update_container` force-deletes the previous image, which a rollback needs. Two things protect that image, for
+ * different Unraid versions: a temporary container that uses it, and moving the tag beforehand.
  */
 const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
 [ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
@@ -174,8 +175,8 @@ function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Con
 }
 
 /**
- * Returns the containers that share the network of the container `owner`. Their Unraid templates are checked too,
- * because Docker records the owner's ID, which changes when it is recreated.
+ * Returns the containers that share the network of the container `owner`. Docker refers to `owner` by an ID that
+ * changes when it is recreated, so the Unraid templates are searched too.
  */
 function networkUsers(
   server: Server,

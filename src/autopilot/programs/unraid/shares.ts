@@ -7,7 +7,7 @@ import type {ServerState} from './state.js'
  */
 const SHARES = '/mnt/user'
 const MERGED = ['user', 'user0']
-/** The mount points of the Unassigned Devices plugin, which belong to no share. */
+/** The folders in /mnt that Unraid's Unassigned Devices plugin uses. They are not part of any Unraid share. */
 const UNASSIGNED = ['addons', 'disks', 'remotes', 'rootshare']
 
 /** Splits a path on a share into its mount point below /mnt, and the rest: `cache` and `/appdata/plex`. */
@@ -66,9 +66,9 @@ export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): st
 }
 
 /**
- * Finds Unraid paths that reach the same files, such as /mnt/user/appdata and /mnt/cache/appdata. Maps each redundant
- * path to the path that covers it, and prefers /mnt/user because that shows more files. The same folder on two
- * different disks is not redundant.
+ * Finds Unraid paths that refer to the same files, such as /mnt/user/appdata and /mnt/cache/appdata. Maps each
+ * redundant path to the path to use instead. /mnt/user is preferred, because it includes the files of all disks.
+ * Folders with the same name on two different disks are not duplicates.
  */
 export function duplicatePaths(paths: readonly string[]): Map<string, string> {
   const rank = (path: string): number => MERGED.toReversed().indexOf(split(path)!.mount)

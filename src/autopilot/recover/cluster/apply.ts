@@ -38,10 +38,10 @@ const BUILT_IN: ReadonlySet<string> = new Set([
 const INDIVISIBLE_KINDS: ReadonlySet<string> = new Set(['backup-job', 'realm', 'storage', 'token'])
 
 /**
- * Restores as many cluster resources as possible: one that is refused or fails does not stop the others. Safe to
- * repeat. Fails only if the run is interrupted or the cluster stops answering.
- * @param settings its `staged` store must be persistent (see `stagedRecords`), so that a resumed run can finish a
- * pending network change
+ * Restores as many cluster resources as possible, and continues if one of them fails. Safe to repeat. Fails only if the
+ * run is interrupted or the cluster stops answering.
+ * @param settings `settings.staged` must be saved persistently (see `stagedRecords`), so that a resumed run can finish
+ * a pending network change
  */
 export function applyLeniently(
   pve: Pve,
@@ -56,8 +56,8 @@ export function applyLeniently(
     for (const {kinds} of STAGES)
       yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
     if (toSwitchOn !== undefined) {
-      // Enable the firewall only if all of its rules and options were restored. The earlier check that it will not lock
-      // the user out assumed the complete rule set.
+      // Enable the firewall only if all of its rules and options were restored. With an incomplete rule set, it could
+      // lock the user out.
       const isComplete = desired.filter(isHostFirewall).every((resource) => !run.incomplete.has(keyOf(resource)))
       if (isComplete) yield* await run.apply([toSwitchOn])
       else run.note(toSwitchOn, firewallStaysOff('some of its rules are missing'))
@@ -84,7 +84,7 @@ const overriding = (resource: Desired, values: Patch): Desired => ({
 
 class LenientRun {
   manual: Note[] = []
-  /** The titles of the applied resources, by `keyOf`. */
+  /** The display names of the cluster resources that were restored, keyed by `keyOf`. */
   readonly applied = new Map<string, string>()
   readonly incomplete = new Set<string>()
 
@@ -141,8 +141,8 @@ class LenientRun {
   }
 
   /**
-   * Removes the cluster resources and settings that cannot be applied, repeating until the rest is consistent. Returns
-   * the remaining changes in dependency order.
+   * Filters out the cluster resources and settings that cannot be applied. Repeats until nothing more is removed,
+   * because other resources may depend on the removed ones. Returns the rest in dependency order.
    */
   private async accepted(wanted: readonly Desired[]): Promise<Result<Desired[], Failure>> {
     if (wanted.length === 0) return ok([])
@@ -181,8 +181,8 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // If a resource refers to something that does not exist, an earlier attempt may have created it without that
-    // reference. Report it the same way again, instead of as "already exists".
+    // An earlier attempt may have created this resource without a reference whose target is missing. In that case,
+    // report the missing reference again instead of "already exists".
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false

@@ -19,7 +19,10 @@ export interface Host {
 /** A device, folder or file that a line of a guest's configuration needs, and that the node lacks. */
 export interface MissingResource {
   readonly reason: string
-  /** True if the configuration line is kept anyway, because it is harmless or cannot be removed on its own. */
+  /**
+   * True if the guest's config line is kept although the node lacks what it refers to. This applies to lines that are
+   * harmless or cannot be removed on their own.
+   */
   readonly isKept?: boolean
 }
 

@@ -14,7 +14,7 @@ const ACCESS_PORTS = [8006, 22]
 
 /** How this machine reaches the new cluster. */
 export interface Client {
-  /** The host in the URL of the API. */
+  /** The host name or address from the URL of the Proxmox API. */
   readonly endpoint: string
   /** The addresses of this machine. */
   readonly addresses: readonly string[]

@@ -10,7 +10,10 @@ import type {StoragePlan} from './storages.js'
 import type {Target} from './target.js'
 import type {Note} from './types.js'
 
-/** The old cluster, the new one, and how their names correspond. */
+/**
+ * The data needed to translate settings from the lost cluster to the new one, including the mapping of node, storage
+ * and network names.
+ */
 export interface Translation {
   readonly saved: readonly SavedResource[]
   readonly target: Target
@@ -25,8 +28,8 @@ export class Selection {
   readonly manual: Note[] = []
 
   /**
-   * Adds a resource to the recovery, unless it has a secret that is missing from the export. Restoring it without the
-   * secret could be unsafe: an authentication realm would lose its second factor.
+   * Adds a cluster resource to the recovery, unless the export lacks one of its secrets. Restoring it without the
+   * secret could be unsafe. For example, an authentication realm would lose its second factor.
    */
   add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {

@@ -21,7 +21,9 @@ export interface TargetNode {
   readonly memoryBytes: number
   readonly interfaces: ReadonlyMap<string, Settings>
   readonly storages: readonly StorageState[]
-  /** The ZFS datasets, volume groups and thin pools on its disks: `zfspool tank`, `lvm pve`, `lvmthin pve/data`. */
+  /**
+   * The node's ZFS datasets, volume groups and thin pools, for example `zfspool tank`, `lvm pve` or `lvmthin pve/data`.
+   */
   readonly pools: readonly string[]
   readonly pci: readonly Values[]
   readonly usb: readonly Values[]
@@ -30,7 +32,7 @@ export interface TargetNode {
 /** The new cluster as it is now. */
 export interface Target {
   readonly nodes: readonly TargetNode[]
-  /** The cluster's current resources, of the kinds that the plan depends on. */
+  /** The resources that currently exist in the new cluster. Includes only the kinds that the recovery plan needs. */
   readonly present: readonly SavedResource[]
   /** The token ID or user name in use. */
   readonly login: string

@@ -13,7 +13,7 @@ export interface SavedGuest {
   readonly bytes?: number
 }
 
-/** One line of a plan or a report. */
+/** One line of a recovery plan or recovery report. */
 export interface Note {
   /** The resource that the note is about, such as `storage nas` or `vm haos (100)`. */
   readonly subject: string
@@ -59,9 +59,14 @@ export interface ClusterPlan {
   /** Steps that the user has to do by hand after the recovery. */
   readonly manual: readonly Note[]
   readonly guests: readonly GuestPlan[]
-  /** The settings that guests depend on. Pass them to `applyLeniently`. */
+  /**
+   * The cluster settings to restore before the guests, because guests depend on them. Pass them to `applyLeniently`.
+   */
   readonly before: readonly Desired[]
-  /** Returns the settings that depend on guests, given the VMIDs of all restored guests. */
+  /**
+   * Returns the cluster settings to restore after the guests, because they refer to guests. Takes the VMIDs of all
+   * restored guests.
+   */
   after(restored: readonly number[]): {readonly desired: readonly Desired[]; readonly manual: readonly Note[]}
 }
 

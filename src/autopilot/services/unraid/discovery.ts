@@ -93,8 +93,8 @@ export function dockerService(application: DiscoveredApplication): Found {
 }
 
 /**
- * Discovers the VMs on an Unraid server. It saves the folders of their disks in the settings, because a restore may
- * write only to known folders, and a deleted VM no longer reveals them.
+ * Discovers the VMs on an Unraid server, and saves the folders of their disks in the settings. A restore may write only
+ * to known folders, and they cannot be looked up once a VM is deleted.
  */
 function virtualMachines(
   server: string,
@@ -110,7 +110,7 @@ function virtualMachines(
       machines.push({...machine, options: {...machine.options, backup_paths: outermost(folders)}})
     }
 
-    // Back up /etc/libvirt too: libvirt.img is mounted there, and holds Unraid's own list of snapshots.
+    // Back up /etc/libvirt too. Unraid mounts libvirt.img there, which holds its list of VM snapshots.
     return ok([...machines, {name: `${server}-libvirt`, type: 'host', options: {backup_paths: ['/etc/libvirt']}}])
   })
 }

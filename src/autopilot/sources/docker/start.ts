@@ -17,18 +17,19 @@ const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
 const STEADY_POLLS = 4
 /**
- * How many polls to wait in each container state. A container may keep restarting for a minute while it waits for its
- * database. Docker itself decides when `starting` has failed.
+ * How many times to poll a container in each state before giving up. `restarting` gets a minute, because a container
+ * may be waiting for its database. `starting` gets much longer, because Docker's own health check decides when it has
+ * failed.
  */
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
-/** An application whose files are restored. */
+/** A Docker application whose files have been restored, and whose containers still need to be started. */
 export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**
-   * False for an older backup without Docker metadata. `record` then describes the application as it was before the
-   * restore.
+   * False if the backup is too old to include Docker metadata. In that case, `record` describes the containers as they
+   * were just before the restore.
    */
   readonly isRecorded: boolean
   /** Maps each image ID in the backup to the ID on this host. Images that must be rebuilt are not included. */
@@ -65,8 +66,8 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     // If a container exits immediately, Compose's error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // Start the containers that `compose up` skips: those that Compose did not create, and services of other profiles.
-    // If none was running in the backup, a hook may have stopped them, so start them all.
+    // Start the containers that `compose up` skips: those created without Compose, and those in other profiles. If no
+    // container was running at backup time, start them all, because a pre-backup hook may have stopped them.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}

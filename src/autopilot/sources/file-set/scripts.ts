@@ -8,10 +8,12 @@ export const REQUIRE_TOOLS = String.raw`export LC_ALL=C
   { echo 'GNU stat, GNU xargs or gzip is missing' >&2; exit ${UNSUPPORTED}; }`
 
 /**
- * Shell script that prints the current time, then one record per file to back up. tar selects the files, so that
- * exclude patterns work the same as in an archive. It writes to /dev/null, so it reads no contents. sed and printf
- * unescape its file names. A file that has vanished is skipped with a warning (exit code 1).
- * $0: folder to which the paths are relative, other arguments: selection for tar
+ * Shell script that prints the current time, then one record per file to back up.
+ *
+ * The files are selected by running tar, so that exclude patterns work the same as in an archive. tar writes to
+ * /dev/null, so it does not read any contents. sed and printf unescape the file names that tar prints. A file that has
+ * vanished is skipped with a warning (exit code 1).
+ * $0: folder to which the paths are relative, other arguments: paths and exclude options for tar
  */
 export const LIST = String.raw`${REQUIRE_TOOLS}
 cd "$0" || exit 2
@@ -30,8 +32,8 @@ printf %s "$errors" | grep -Eqv '^tar: |: (${GONE})$' && exit ${UNSUPPORTED}
 exit 1`
 
 /**
- * Shell script that runs tar, but treats a deleted file as a change (exit code 1). tar itself treats it as a fatal
- * error.
+ * Shell script that runs tar, and exits with code 1 (file changed) if a file was deleted during the run. tar itself
+ * would report that as a fatal error.
  */
 export const READ = String.raw`export LC_ALL=C
 exec 3>&1

@@ -31,8 +31,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const inodeOfGroup = new Map<string, string>()
 
   /**
-   * True if a file is hard-linked on the host in the same way as in the backup. Only the names compared so far are
-   * considered.
+   * True if a file has the same hard links on the host as in the backup. Considers only the links that have been
+   * compared so far.
    */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
@@ -109,8 +109,8 @@ function compareContents(site: RestoreSite, tree: Tree): Async<void> {
 }
 
 /**
- * Marks an SQLite database for replacement if the restore moves its journal file aside. The database and its journal
- * are then saved together, because a journal is useless on its own.
+ * If the restore replaces or removes an SQLite journal file, marks its database for replacement too. The old database
+ * and journal are then moved aside together, because a journal is useless on its own.
  */
 function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   const journals = [...extras]

@@ -48,8 +48,8 @@ export interface BackupSource {
   readonly path: string
   readonly stream: Stream
   /**
-   * Direct access to a restic snapshot. It is preferred to restic's tar archive, which lacks hard links, FIFOs and
-   * exact times.
+   * Direct access to the backup's restic snapshot. It is preferred to a tar archive from restic, which would lose hard
+   * links, FIFOs and exact times.
    */
   readonly snapshot: Snapshot['files']
 }
@@ -68,7 +68,7 @@ export function withHostFolder<T>(host: Host, service: string, use: (folder: str
   })
 }
 
-/** Extracts an archive that is built in memory. Fails like `pipeInto`. */
+/** Pipes an in-memory archive into the program that extracts it. Fails like `pipeInto`. */
 export function unpack(archive: Chunks, program: Program, {programs}: Host): Async<void> {
   const read: Stream['read'] = (sink) => ResultAsync.fromPromise(sink(archive), sinkFailure).map(() => [])
   return pipeInto({read}, program, programs)
@@ -155,7 +155,7 @@ export function readContents(source: BackupSource, service: string, host: Host, 
   return read().andThen(() => (escaping === undefined ? ok(tree) : err(foreignFile(toText(escaping), service))))
 }
 
-/** Puts the contents of `METADATA_FOLDER` into a private folder on this machine. */
+/** Extracts a backup's metadata files into a private folder on this machine. */
 function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: string, host: Host): Async<void> {
   const extracted = quote(folder + METADATA_FOLDER)
   // Use find instead of a glob. A crafted backup could replace the metadata folder with a symbolic link, which a glob

@@ -11,7 +11,7 @@ import {displacementBase, type LiveFile, type RestoreSite} from './survey.js'
 import {createDisplacedFolders, displacedPath, swap} from './swap.js'
 import {copyString} from './tree.js'
 
-/** Allows for a difference between the clocks of this machine and the host. */
+/** Safety margin for a possible difference between the clocks of this machine and the remote host. */
 const CLOCK_MARGIN_MS = 3_600_000
 
 export interface ExactRestore {
@@ -52,8 +52,8 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
     const wanted = tree.get(path)
     const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
     hasOtherAttributes ||= isAdjusted
-    // For `--undo`, do not record the modification time of a file that the restore leaves unchanged. The file may be
-    // edited later, and the undo must not reset its time.
+    // Record a file's attributes for `--undo` only if the restore changes them. Otherwise, an undo would reset the
+    // modification time of a file that the user has edited since.
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
     if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))

@@ -15,7 +15,7 @@ export interface Displaced {
   readonly files: number
 }
 
-/** The side effects of a restore in place or its undo, apart from the files that it wrote. */
+/** Describes the side effects of an in-place restore or its undo, such as files moved aside and databases loaded. */
 export interface Outcome {
   readonly displaced: readonly Displaced[]
   readonly canUndo: boolean
@@ -40,7 +40,7 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Async
   )
 }
 
-/** The fields of the JSON output for an `Outcome`. Each is absent if it would be empty. */
+/** The JSON output for the side effects of an in-place restore. Empty fields are omitted. */
 export interface Report {
   readonly displaced?: readonly Displaced[]
   readonly undoCommand?: string

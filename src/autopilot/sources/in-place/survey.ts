@@ -26,8 +26,8 @@ const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
 
 /**
- * File types by the letters that find prints. The listing adds `P` for a protected path, and `U` for an unreadable
- * directory.
+ * Maps the type letters in the output of `find` to file types. The listing script also prints `P` for a protected path,
+ * and `U` for an unreadable directory.
  */
 const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
 
@@ -52,11 +52,11 @@ export interface LiveFile extends Attributes {
 }
 
 export interface Survey {
-  /** True if the user on the host can change owners. */
+  /** True if the user on the host has permission to change file ownership. */
   readonly isSuperuser: boolean
   /**
-   * The extra files and folders on the host that the backup does not have. Lists only the topmost ones that contain no
-   * excluded path, so each can be moved aside as a whole.
+   * The files and folders that exist on the host but not in the backup. A folder is listed instead of its contents if
+   * it can be moved aside as a whole, which requires that it contains no excluded path.
    */
   readonly extras: readonly ByteString[]
   /** Mount points and subvolumes, across which a file cannot be renamed. */
@@ -187,8 +187,8 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
 }
 
 /**
- * Chooses the directory under which a replaced file is kept. It must be on the same filesystem, so that the file can be
- * renamed. The parent of the service's folder is preferred.
+ * Chooses the directory in which a restore keeps a file that it has replaced. The directory must be on the file's
+ * filesystem, so that the move is a simple rename. The parent of the service's folder is preferred.
  */
 export function displacementBase(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
   const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!

@@ -12,8 +12,8 @@ import {parentOf, rebase} from './tree.js'
 const MAX_NAMES = 200
 
 /**
- * Shell function that enters a directory unless its path has a symbolic link. Later commands use relative names, so no
- * link can redirect them.
+ * Shell function that changes into a directory, and fails if the path contains a symbolic link. Later commands use
+ * relative names, so a link cannot redirect them.
  */
 export const ENTER = `enter() {
   cd -P -- "$1"
@@ -21,8 +21,8 @@ export const ENTER = `enter() {
 }`
 
 /**
- * Shell functions that move files. They make read-only directories writable first, since only root could move them
- * otherwise. The modes are restored afterwards.
+ * Shell functions that move files. Only root can move a read-only directory, so they make such directories writable
+ * during the move, and restore the permissions afterwards.
  */
 const MOVE = `unlock() {
   [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
@@ -61,8 +61,8 @@ export interface Moves {
   readonly id: string
   readonly displaced: readonly ByteString[]
   /**
-   * Maps each path to replace to the extracted file that takes its place. Both have the same name and are on the same
-   * filesystem.
+   * Maps each path that the restore replaces to the temporary file extracted from the backup. The two files have the
+   * same name and are on the same filesystem.
    */
   readonly incoming: ReadonlyMap<ByteString, ByteString>
 }
@@ -98,8 +98,8 @@ export function createDisplacedFolders(
  * even the files needed for an SSH login can be replaced. Ctrl-C does not stop the script. Fails like `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
-  // Also move aside anything found at a new file's path. It may have been created after the host was compared with the
-  // backup.
+  // Also move aside any file that is in the way of a restored file. Such a file may have been created after the host
+  // was compared with the backup.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
@@ -120,7 +120,8 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
 
   function* commands(): Generator<ByteString> {
     yield* [ENTER, MOVE, "trap '' HUP INT TERM"]
-    // Process parents first, so that a file in the way of a directory is gone before that directory is entered.
+    // Process parent directories first. If a file is in the way of a restored directory, it is then moved aside before
+    // the directory is needed.
     for (const directory of [...byDirectory.keys()].sort()) {
       const paths = byDirectory.get(directory)!
       for (let start = 0; start < paths.length; start += MAX_NAMES)

@@ -3,13 +3,16 @@ import {extentsOf, type Take, type TarEntry} from '../../programs/tar-entries.js
 import type {ByteString} from '../../programs/tar-format.js'
 
 /**
- * How much of each SHA-256 checksum is kept. A prefix is enough to tell file versions apart, and saves memory with
- * 400,000 files.
+ * How many bytes of each SHA-256 checksum are kept in memory. A prefix is enough to tell file versions apart, and saves
+ * memory in backups with many files.
  */
 const CHECKSUM_BYTES = 16
 const ZEROS = Buffer.alloc(2 ** 20)
 
-/** The files beside an SQLite database that belong to it. SQLite would apply them to any other version of the database. */
+/**
+ * The suffixes of SQLite's journal files. They must be replaced together with their database, or SQLite would apply
+ * them to the wrong version of it.
+ */
 export const JOURNAL_SUFFIXES = ['-wal', '-shm', '-journal']
 
 export interface Attributes {
@@ -20,7 +23,9 @@ export interface Attributes {
   readonly mtime: string
 }
 
-/** The state that a path must have after a restore. If no attributes are given, the path keeps its current ones. */
+/**
+ * The desired state of a path after a restore. If owner, mode and time are not given, the path keeps its current ones.
+ */
 export interface DesiredFile extends Partial<Attributes> {
   readonly type: string
   readonly size?: number
@@ -34,7 +39,7 @@ export interface DesiredFile extends Partial<Attributes> {
   linkGroup?: string | undefined
   /** Set if the path must be replaced entirely, without comparing its current contents. */
   isForced?: true
-  /** The result of the latest comparison with the host. */
+  /** How the file on the host compared with the backup in the latest comparison. */
   state: 'different' | 'missing' | 'same'
 }
 
@@ -44,11 +49,11 @@ export type Tree = Map<ByteString, DesiredFile>
 export interface Root {
   /** The path in the backup. */
   readonly stored: ByteString
-  /** The path on the host, as the config file and its patterns name it. */
+  /** The path on the host as written in the config file. Exclude patterns are matched against this form. */
   readonly name: ByteString
-  /** The path on the host, without symbolic links above it. */
+  /** The path on the host, with symbolic links in its parent directories resolved. */
   readonly path: ByteString
-  /** The folder of the service that contains `path`, and often equals it. */
+  /** The service's backed-up folder that contains `path`. It is often the same as `path`. */
   readonly top: ByteString
   /**
    * False if the parent of the service's folder cannot hold the files that the restore moves aside, for example because
@@ -60,11 +65,14 @@ export interface Root {
 /** The paths on a host that a restore works on. */
 export interface Scope {
   readonly roots: readonly Root[]
-  /** Paths that are neither read, moved nor written. */
+  /** Paths that the restore must not read, move or write. */
   readonly protectedPaths: readonly ByteString[]
-  /** Directories that a database is loaded into. Exclude patterns do not protect the files in them. */
+  /**
+   * The data directories that database dumps are loaded into. The restore may replace files in them even if they match
+   * an exclude pattern.
+   */
   readonly dataDirectories: readonly ByteString[]
-  /** The patterns from the config file. */
+  /** The exclude patterns from the config file. */
   readonly exclude: readonly string[]
 }
 
@@ -124,7 +132,7 @@ export async function checksumEntry(entry: TarEntry, take: Take): Promise<{conte
     for (; position < offset; position += ZEROS.length) hash.update(ZEROS.subarray(0, offset - position))
     for await (const chunk of take(length)) {
       hash.update(chunk)
-      // restic does not record holes, but it restores zeros as holes.
+      // Count only chunks that are not all zeros as data, because restic restores runs of zeros as sparse holes.
       if (!ZEROS.subarray(0, chunk.length).equals(chunk)) dataBytes += chunk.length
     }
 

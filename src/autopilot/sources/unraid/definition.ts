@@ -22,8 +22,9 @@ const AUTOSTART = '/var/lib/docker/unraid-autostart'
 const READ_AUTOSTART = `[ ! -e ${AUTOSTART} ] || cat ${AUTOSTART} || exit; printf '\\0'`
 
 /**
- * Shell script that replaces the autostart line of container $1 with $2, placed after the containers in $3. It locks
- * the folder, because restores may run in parallel.
+ * Shell script that sets a container's line in Unraid's autostart file. It locks the folder, because restores may run
+ * in parallel.
+ * $1: container, $2: new line, $3: the containers that must start earlier
  */
 const WRITE_AUTOSTART = `file=${AUTOSTART}
 exec 9<"\${file%/*}" && flock 9 && touch "$file" || exit
@@ -100,7 +101,10 @@ export function describeDefinition(server: Server, name: string): Async<string |
   })
 }
 
-/** Reads the definition in a backup, if it has one. Fails with `refused` if it is invalid, or describes another container. */
+/**
+ * Reads the Unraid container definition from a backup, if there is one. Fails with `refused` if it is invalid, or
+ * describes another container.
+ */
 export function readDefinition(name: string, metadata: Metadata, programs: Programs): Async<Definition | undefined> {
   return safeTry(async function* () {
     const text = yield* readMetadataFile(metadata, DEFINITION_FILE, programs)
@@ -115,8 +119,9 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
 }
 
 /**
- * Restores a container's Unraid template and autostart entry, and returns warnings. A normal file restore would keep
- * the old template in a subfolder, where Unraid would find it as a duplicate. Fails like `Programs.run`.
+ * Restores a container's Unraid template and autostart entry, and returns warnings. This cannot be a normal file
+ * restore, which would move the old template to a subfolder, where Unraid would still find it. Fails like
+ * `Programs.run`.
  */
 export function writeDefinition({host, programs}: Server, {autostart, template}: Definition): Async<string[]> {
   const {name, text} = template
@@ -125,7 +130,7 @@ export function writeDefinition({host, programs}: Server, {autostart, template}:
     const own = templates.filter((other) => other.name === name)
     const isEqual = own.length === 1 && own[0]?.text === text
     if (!isEqual) {
-      // FAT does not distinguish upper from lower case.
+      // Compare file names case-insensitively, because Unraid stores its templates on a FAT filesystem.
       const isTaken = templates.some(
         (other) => other.name !== name && other.file.toLowerCase() === template.file.toLowerCase(),
       )

@@ -12,7 +12,9 @@ import type {GateRule} from './program.js'
 
 /** Operations that the deployed autopilot's SSH key may run on the nodes, for one purpose. */
 export interface NodeGrant {
-  /** Describes the SSH permission in the deployment plan. It completes the sentence "the key may …". */
+  /**
+   * Describes this SSH permission in the plan that `deploy` prints. The text completes the sentence "the key may …".
+   */
   readonly text: string
   readonly operations: readonly NodeOperation[]
   readonly scope: NodeScope
@@ -124,8 +126,8 @@ function restoreGrants(guests: Guests): NodeGrant[] {
   const isEnabled = ({service = ''}: Need): boolean => deployAllows(guests.settings, 'restore_as_root', {name: service})
   const rootOnly = guests.withNodes('root-only restores').filter(isEnabled)
   const uploaded = guests.withNodes('copies').filter(isEnabled)
-  // Treat permission to upload a backup archive as root access. Restoring a crafted archive applies root-only guest
-  // settings such as `args` and `dev0`, even with an API token.
+  // Permission to upload a backup archive is equivalent to root access. A crafted archive can contain root-only guest
+  // settings such as `args` and `dev0`, which Proxmox VE applies even when an API token restores it.
   const asRoot = {
     storages: ANY_STORAGE,
     isRootBecause:
@@ -189,8 +191,8 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // This pattern gives access to guests that are created later. It must not match any existing VMID, because the
-    // config file may exclude that guest.
+    // Match every VMID that is not in use yet, to cover guests that are created later. Existing VMIDs must not match,
+    // because the config file may exclude those guests.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>

@@ -9,20 +9,21 @@ export interface GateRule {
   readonly purpose: string
   readonly words: readonly ({readonly pattern: string} | string)[]
   /**
-   * The arguments allowed after the fixed part of an SSH command. Either any arguments, or a list of allowed options,
-   * each with a pattern for its value. Default: none.
+   * The extra arguments that may follow the fixed part of an allowed SSH command. Either `any`, or a list of options,
+   * each with a pattern for its value. By default, none are allowed.
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * Restricts an SSH command to certain guests. Gives the position of the VMID argument, and the lines that the guest's
-   * config must contain when the command runs.
+   * Restricts an SSH command to certain guests. `word` is the position of the VMID argument. `lines` must be present in
+   * that guest's config when the command runs.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }
 
 /**
- * The SSH forced command, written in Perl because every Proxmox VE node has Perl. It splits a request into arguments
- * without a shell, accepts only the quoting that `shellWord` produces, and executes exactly the checked arguments.
+ * The Perl script that restricts the autopilot's SSH key to the allowed commands. Perl is used because every Proxmox VE
+ * node has it. The script parses each request without a shell, and executes exactly the arguments that it has checked.
+ * It accepts only the quoting that `shellWord` produces.
  */
 const PROGRAM = String.raw`#!/usr/bin/perl
 # Limits the SSH key of a homelab autopilot to the commands at the end of this file. Written by: homelab autopilot deploy

@@ -34,8 +34,8 @@ export function probeRepository(address: string, login: Login): Async<ProbeResul
 }
 
 /**
- * Tests whether a restic REST server is append-only. The server accepts only files that are named by their checksum.
- * The test file goes into `data`, the only folder where restic tolerates such an extra file.
+ * Tests whether a restic REST server is append-only, using a test file. The file is named after its checksum, as the
+ * server requires. It is stored in `data`, the only folder where restic tolerates extra files.
  */
 function probeRest(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
@@ -54,8 +54,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
-    // No test file is needed in the other folders, because an append-only server refuses a deletion before it checks
-    // whether the file exists.
+    // Test the other folders by deleting a file that does not exist. An append-only server refuses the deletion before
+    // it looks for the file.
     for (const folder of FOLDERS.slice(1)) {
       const reply = yield* probeIn(folder)('DELETE')
       if (reply.status === 404 || !(yield* isRefusal(reply))) return ok(allowed(`deleting files in ${folder}/`))
@@ -77,8 +77,8 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
       if (!result.isRefused) return ok(result)
     }
 
-    // Check whether this access key could remove the bucket policy. Trying that would be harmful, so only try to read
-    // the policy: a key that is limited to storing backups cannot.
+    // Check whether this access key has admin rights and could remove the bucket policy. As a harmless test, try to
+    // read the policy, which a backup-only key cannot do.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
     return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy') : REFUSED)

@@ -8,8 +8,8 @@ const MAX_LISTING_BYTES = 400 * 2 ** 20
 const SEPARATOR = '\0\0'
 
 /**
- * A `ListedFile` encoded as one string, which needs a third of the memory. These strings sort in the order of
- * `sortKey`.
+ * A file's path and metadata, encoded as one string. This takes a third of the memory of a `ListedFile` object. The
+ * strings sort in the order of `sortKey`.
  */
 export type PackedFile = string
 
@@ -24,7 +24,8 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
-    // A slash can separate the entries, because the slashes in their paths have been replaced with NUL characters.
+    // Join the entries with slashes. This is unambiguous, because the encoded paths use NUL characters instead of
+    // slashes.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
   }

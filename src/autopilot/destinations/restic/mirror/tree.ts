@@ -3,21 +3,21 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * A file's revision number is stored in its modification time, in steps of 1/64 s. Such steps are exact both in
- * floating point and in microseconds, so Node.js and Bun set the same time.
+ * The number of file revisions that fit into one second. A staged file's revision is encoded in the fraction of its
+ * modification time. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
 const MAX_SECONDS = 2 ** 31 - 2
 /**
- * A file that occupies at most this many disk blocks counts as an empty placeholder, because some filesystems report a
- * few blocks for a sparse file without data.
+ * A sparse placeholder file counts as empty if it uses at most this many disk blocks. Some filesystems report a few
+ * blocks even for a file without data.
  */
 const MAX_PLACEHOLDER_BLOCKS = 16
 
 /**
- * Returns the modification time to set on a file in the staging folder, in seconds. restic reads a file only if this
- * time or the size has changed.
+ * Returns the modification time to give a file in the staging folder, in seconds. restic uses this time and the size to
+ * decide whether the file has changed.
  */
 export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
   return Math.min(Math.max(Math.floor(Number(mtime)), 0), MAX_SECONDS) + revision / REVISIONS
@@ -27,22 +27,22 @@ interface OpenDirectory {
   /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
   /**
-   * The existing names in the directory that have not been matched with a backup entry yet. Those left at the end are
+   * The names in this directory that have not been seen in the new file list yet. Any that remain at the end are
    * deleted.
    */
   readonly unclaimed: Set<ByteString>
-  /** The index entry of the directory. Absent for a directory above the backed-up paths. */
+  /** The directory's metadata from the backup's file index. Absent for parent directories of the backed-up paths. */
   readonly entry?: IndexEntry | undefined
 }
 
 /**
- * Makes the staging folder match a list of files, whatever it contained before. Files that already match are left
- * untouched, because restic would store their new ctime. Files whose contents are not provided become sparse
- * placeholders with the right size and time.
+ * Updates the local staging folder to match a file list from another host. Files that already match are not touched,
+ * because restic would store their new ctime. A file whose contents were not fetched becomes a sparse placeholder with
+ * the right size and time.
  *
- * The list comes from another host and is untrusted. To avoid writing through a symbolic link, each name is used only
- * once, new files are created exclusively, and only real directories are entered. Devices, FIFOs and setuid bits are
- * not created, only recorded in the index file. All methods throw filesystem errors.
+ * The list is untrusted. To avoid writing through a symbolic link, each name is used only once, new files are created
+ * exclusively, and only real directories are entered. Devices, FIFOs and setuid bits are only recorded in the index
+ * file, and never created. All methods throw filesystem errors.
  */
 export class MirrorTree {
   readonly #root: ByteString
@@ -56,8 +56,8 @@ export class MirrorTree {
   }
 
   /**
-   * Adds the next entry, in the order of `sortKey`.
-   * @param contents a file to move into place
+   * Adds a file or directory to the staging folder. Entries must be added in the order of `sortKey`.
+   * @param contents a temporary file with the contents, which is moved into place
    */
   add(entry: IndexEntry, contents?: string): void {
     const {path, type} = entry
@@ -82,7 +82,7 @@ export class MirrorTree {
     return fs.lstatSync(this.#locate(path), {throwIfNoEntry: false})?.ctimeMs
   }
 
-  /** Replaces the contents of an added file with a sparse placeholder. */
+  /** Frees the space of a file in the staging folder by replacing it with an empty sparse file of the same size. */
   replaceWithPlaceholder(entry: IndexEntry): void {
     const file = this.#locate(entry.path)
     fs.chmodSync(file, 0o600)
@@ -131,8 +131,8 @@ export class MirrorTree {
   }
 
   /**
-   * Prepares a path for a new entry. If a file exists there and `canStay` accepts it, returns its stats. Otherwise
-   * deletes that file.
+   * Makes a path available for a new entry by deleting any existing file there. If `canStay` accepts the existing file,
+   * keeps it and returns its stats instead.
    */
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
@@ -163,8 +163,8 @@ export class MirrorTree {
   }
 
   /**
-   * Sets a file's owner, mode and time, so that restoring it with restic alone gives the right metadata. The owner
-   * always gets the permissions needed to back up and update the file.
+   * Sets a staged file's owner, mode and time, so that a plain `restic restore` gives the right metadata. The mode is
+   * widened if necessary, so that the owner can still back up and update the file.
    */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
     const {gid, type, uid} = entry

@@ -16,16 +16,16 @@ import {INDEX_FILE, listIndex} from './index-file.js'
 import {Mirror, type ExpectedFiles} from './mirror.js'
 
 /**
- * Limits for one batch of fetched files. Each batch ends with a snapshot, so they also limit the work that an
- * interruption loses.
+ * Limits for one batch of files fetched from a remote host. A snapshot is saved after each batch, so an interruption
+ * loses at most one batch.
  */
 const MAX_BATCH_BYTES = 32 * 2 ** 30
 const MAX_BATCH_FILES = 50_000
-/** The space that a file needs besides its contents. */
+/** The disk space that each file is assumed to need in addition to its contents. */
 const OVERHEAD_BYTES = 4096
 /**
- * If more files than this have changed, the backup may end with an extra snapshot that has no new contents. `transfer`
- * explains why.
+ * If more files than this have changed, an extra snapshot may be taken after the upload, to keep the next backup small.
+ * See `transfer` for details.
  */
 const MANY_FILES = 1000
 
@@ -56,7 +56,8 @@ export function writeMirror(
   parentId: string | undefined,
 ): Async<Draft> {
   const {label, repository, service} = writing
-  // Two config files may use the same name for different services.
+  // Include a hash of the config file's path in the folder name, because two config files may use the same name for
+  // different services.
   const owner = createHash('sha256').update(String(label.configFile)).digest('hex').slice(0, 8)
   const mirror = new Mirror(path.join(mirrors, `${encodeURIComponent(service)}-${owner}`))
   const context = {writing, source: fileSet, mirror}
@@ -94,8 +95,8 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // A snapshot left by an interrupted backup is unsigned. It can still be trusted as the parent if its tree ID
-    // matches the one recorded on this machine.
+    // An interrupted backup leaves an unsigned snapshot. Trust it as the parent snapshot only if its tree ID matches
+    // the one recorded on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -114,9 +115,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // Replacing a fetched file with a placeholder changes its ctime, so restic stores its directory again. If many
-    // files changed, take one more snapshot now to include that. Otherwise the next backup would contain all these
-    // directory changes, and every copy would have to upload them.
+    // If many files changed, take one extra snapshot at the end. Uploaded files are replaced with empty placeholders,
+    // which changes their ctime. Without the extra snapshot, those metadata changes would enlarge the next backup and
+    // all of its copies.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -133,7 +134,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
       const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)
       const stored = safeTry(async function* () {
         const [fetched, readWarnings] = yield* mirror.fetch(counted, batch, maxBytes)
-        // restic reports the progress of the last batch itself.
+        // Stop our own progress meter after the last batch of files is fetched, because restic reports the progress
+        // from here on.
         if (done === changed.length) meter?.end()
         for (const warning of readWarnings) warnings.add(warning)
         const expected = yield* mirror.update(listing, fetched, readWarnings)
@@ -194,8 +196,8 @@ interface Batch {
 }
 
 /**
- * Runs restic on the staging folder. Fails with `CONTENT_MISMATCH` if restic may have stored wrong contents, such as
- * the zeros of an empty placeholder file.
+ * Backs up the staging folder with restic. Fails with `CONTENT_MISMATCH` if restic may have stored wrong data, for
+ * example by reading an empty placeholder instead of the real file.
  */
 function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
   return safeTry(async function* () {
@@ -203,15 +205,15 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // If the parent snapshot has lost the data of a file, restic reads the empty placeholder instead, and reports an
-    // incomplete backup.
+    // An incomplete backup can mean that the parent snapshot has lost a file's data. restic then reads the file from
+    // the staging folder, which has only an empty placeholder for it.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // restic counts every file that it reads as new or changed. If it read more files than were fetched, it has stored
-    // an empty placeholder as if it were real data.
+    // Check that restic read exactly as many files as were fetched. If it read more, it has stored an empty placeholder
+    // as real data. Its summary counts each file that it read as new or changed.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })

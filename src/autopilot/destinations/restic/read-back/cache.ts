@@ -4,8 +4,8 @@ import {codeOf} from '../../shared-folder.js'
 import {isSelected, type Selection} from './slices.js'
 
 /**
- * A separate restic cache for checking a remote repository. restic's normal cache is also filled during uploads, so a
- * check that used it would not test the server's data. This cache holds only downloaded files.
+ * A separate restic cache for checking a remote repository. It holds only downloaded files. restic's normal cache also
+ * holds uploaded files, so a check that used it would not read the server's copies.
  */
 export class CheckCache {
   /**
@@ -19,12 +19,15 @@ export class CheckCache {
     return this.folder === undefined ? '--no-cache' : `--cache-dir=${path.join(this.folder, 'cache')}`
   }
 
-  /** The options for `restic check`, which otherwise starts with an empty cache. */
+  /** The options that make `restic check` use this cache. By default, it starts with an empty one. */
   get checkOptions(): string[] {
     return this.folder === undefined ? [this.option] : [this.option, '--with-cache']
   }
 
-  /** Makes restic download the selected files again. If they cannot be removed, the cache is no longer used. */
+  /**
+   * Removes the selected files from the cache, so that restic downloads them again. Disables the cache if they cannot
+   * be removed.
+   */
   evict(selection: Selection): void {
     if (this.folder === undefined || selection === 'none') return
     const cache = path.join(this.folder, 'cache')

@@ -33,7 +33,7 @@ export interface PrunePlan {
   /** The snapshots, in the order in which they were uploaded. */
   readonly snapshots: readonly ArrivedSnapshot[]
   readonly expired: ReadonlySet<ArrivedSnapshot>
-  /** Signs of forged snapshots, from `forgerySigns`. */
+  /** The evidence that an intruder has forged snapshots, if any. */
   readonly signs: readonly string[]
   /**
    * Performs the prune. Fails with `check-failed` if the repository is damaged or has forged data, and with `locked` if
@@ -165,9 +165,9 @@ function checkFailure(failed: Failure, folder: string): Failure {
 }
 
 /**
- * Backdates the data and index files that a prune has verified, so that `repository quarantine` does not remove them as
- * recent uploads. Old backups may depend on them, because a prune moves old data into new files. This is safe even for
- * files sent by an intruder, because the check has verified their contents.
+ * Backdates the data and index files that were verified during a prune. A prune moves old data into new files, which
+ * `repository quarantine` would otherwise remove as recent uploads. Backdating is safe even for files from an intruder,
+ * because their contents were verified.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

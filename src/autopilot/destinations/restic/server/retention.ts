@@ -18,13 +18,13 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the expired snapshots, based on their upload times, because their own dates can be forged.
- *
- * The rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each point, every
- * service keeps all snapshots from its last upload day before that point. Later uploads therefore cannot push out older
- * snapshots. The points are counted back from the latest upload, so old snapshots are kept if backups stop.
- *
+ * Returns the snapshots that retention no longer keeps. Uses upload times, because snapshot dates can be forged.
  * Snapshots made by other programs are never returned.
+ *
+ * The retention rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each
+ * point, a service keeps all snapshots from its last upload day before that point. This way, a flood of new uploads
+ * cannot push out older snapshots. The points are counted back from the latest upload, so nothing expires if backups
+ * stop.
  * @param now ms since 1970
  */
 export function expiredSnapshots(
@@ -68,12 +68,12 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // For a restore point that is older than all uploads, keep the snapshots of the first upload day. If the repository
-  // was moved to a new disk, its whole history has that upload day.
+  // If nothing was uploaded before a restore point, keep the snapshots of the first upload day instead. After a
+  // repository is moved to a new disk, all of its old snapshots appear to be uploaded on that day.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
-  // Snapshot tags can ask to keep earlier backups from deletion. These requests need no signature check, because a
-  // forged one can only keep more snapshots.
+  // A snapshot's tags can list earlier backups that must be kept. Trust these tags without a signature check, because a
+  // forged tag can only cause more snapshots to be kept.
   const holds = newest.flatMap((snapshot) => receiptOf(snapshot, '').findings ?? []).flatMap(({holds = []}) => holds)
   const heldRuns = new Set<string | undefined>(holds.map(({run}) => run))
   return series.filter((snapshot) => keptDays.has(dayOf(snapshot.arrivedAt)) || heldRuns.has(tagValue(snapshot, 'run')))

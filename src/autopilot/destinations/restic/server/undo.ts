@@ -1,7 +1,6 @@
 /**
- * Makes a prune reversible by keeping hard links to all repository files until the result is verified. This guards
- * against an intruder who uploads a forged index just before `restic prune`, which would make restic delete good data
- * as a duplicate.
+ * Makes a prune reversible by keeping hard links to all repository files until the result is verified. Without this, an
+ * intruder could upload a forged index that makes `restic prune` delete good data as a duplicate.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -10,13 +9,13 @@ import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
 /**
- * Matches the folders in which a prune keeps hard links so that it can be undone. The pattern is strict, because an
- * intruder can create folders with names that cannot be opened, such as invalid UTF-8.
+ * Matches the names of the folders that hold the hard links for undoing a prune. The pattern is strict, because an
+ * intruder could create a folder whose name is invalid UTF-8, which cannot be opened.
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
- * The order in which to process repository files. Each kind refers only to those before it, so an interruption leaves
- * the repository consistent.
+ * The order in which to process the kinds of repository files. Snapshots depend on the index, and the index on the
+ * data. In this order, an interruption leaves the repository consistent.
  */
 const ORDER = ['data', 'index', 'snapshots'] as const
 const LINK = /^(data|index|snapshots)-([\da-f]{64})$/
@@ -29,7 +28,10 @@ export function undoFolders(folder: string): {readonly path: string; readonly ow
     .map(({name}) => ({path: path.join(folder, name), owner: name.slice(PREFIX.length)}))
 }
 
-/** Creates an empty undo folder. Throws filesystem errors, like all functions in this file. */
+/**
+ * Creates an empty folder for the hard links that allow a prune to be undone. Throws filesystem errors, like all
+ * functions in this file.
+ */
 export function createUndoFolder(folder: string, owner: string): string {
   const undo = path.join(folder, `${PREFIX}${owner}`)
   fs.mkdirSync(undo, {mode: 0o700})
@@ -45,8 +47,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a prune by moving its deleted files back from the undo folder. If a file already exists, the older version is
- * kept, so an intruder cannot replace files by planting an undo folder.
+ * Undoes a prune by moving the deleted files back from the undo folder. If a file exists in both places, the older
+ * version wins. This stops an intruder from replacing files through a fake undo folder.
  * @param until skips files uploaded after this time, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

@@ -8,7 +8,7 @@ import type {Ref, XmlNode} from './soap.js'
 export interface VirtualDisk {
   /** The disk's slot as the `.vmx` file names it, such as `scsi0:1`. */
   readonly slot: string
-  /** The descriptor file at the top of the disk's snapshot chain. */
+  /** The VMDK descriptor file that the VM currently writes to, at the top of the disk's snapshot chain. */
   readonly file: DatastorePath | undefined
   /** Why the disk cannot be backed up: it is excluded from snapshots, or its data is not in a file. */
   readonly leftOut?: {readonly reason: string; readonly remedy: string}
@@ -19,7 +19,7 @@ export interface Hardware {
   /** True if the VM or one of its disks is encrypted, or if it has a virtual TPM. */
   readonly needsKeys: boolean
   readonly hasPciPassthrough: boolean
-  /** The types of the devices that reach a network or the hardware of the host. */
+  /** The types of the VM's devices that connect it to a network or to the host's hardware. */
   readonly connections: readonly string[]
 }
 

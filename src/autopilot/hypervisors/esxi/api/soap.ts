@@ -4,7 +4,7 @@ import {failure, type Failure, type FailureKind} from '../../../../domain/failur
 
 const MAX_MESSAGE_LENGTH = 300
 
-/** A managed object, such as a VM or a task. */
+/** A reference to an object in the vSphere API, such as a VM or a task. */
 export class Ref {
   constructor(
     readonly type: string,
@@ -12,13 +12,16 @@ export class Ref {
   ) {}
 }
 
-/** The parameters of a method, in the order of the WSDL, which ESXi insists on. The key `$type` becomes `xsi:type`. */
+/**
+ * The parameters of a vSphere API method. ESXi requires them in the order that its WSDL defines. The key `$type`
+ * becomes the attribute `xsi:type`.
+ */
 export interface Parameters {
   readonly [name: string]: Value | readonly Value[] | undefined
 }
 type Value = Parameters | Ref | boolean | number | string
 
-/** An element of a response. */
+/** An XML element in a response from the vSphere API. */
 export class XmlNode {
   constructor(private readonly element: Element) {}
 
@@ -30,7 +33,7 @@ export class XmlNode {
     return this.element.textContent ?? ''
   }
 
-  /** The `xsi:type`, or an empty string. */
+  /** The element's `xsi:type` attribute, or an empty string. */
   get type(): string {
     return this.element.getAttributeNS(XSI, 'type') ?? ''
   }
@@ -122,14 +125,17 @@ export function faultFailure(action: string, fault: string, message: string | un
   return failure(KINDS.get(fault) ?? 'task-failed', `cannot ${action}: ${reason}`, {details})
 }
 
-/** Converts the `Fault` of a SOAP envelope. */
+/** Converts the `Fault` element of a SOAP response to a failure. */
 export function soapFailure(action: string, reply: XmlNode): Failure {
   const [detail] = reply.find('detail')?.all() ?? []
   const fault = detail?.type || detail?.name.replace(/Fault$/, '')
   return faultFailure(action, fault ?? 'unknown fault', reply.textAt('faultstring'))
 }
 
-/** Converts a `LocalizedMethodFault`, which tasks and unreadable properties have. */
+/**
+ * Converts a vSphere `LocalizedMethodFault` to a failure. Failed tasks and unreadable properties report their errors in
+ * this form.
+ */
 export function localizedFailure(action: string, error: XmlNode | undefined): Failure {
   return faultFailure(action, error?.find('fault')?.type || 'unknown fault', error?.textAt('localizedMessage'))
 }
@@ -138,7 +144,7 @@ export function isFault({details}: Failure, fault: string): boolean {
   return details?.['fault'] === fault
 }
 
-/** True if the license of the host has refused a change. */
+/** True if an operation failed because the ESXi host's license does not allow it. */
 export function isLicenseRestriction(failed: Failure): boolean {
   return isFault(failed, 'RestrictedVersion')
 }

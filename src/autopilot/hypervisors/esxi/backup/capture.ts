@@ -145,7 +145,8 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 
 /**
  * Starts the VM again if a backup has shut it down.
- * @param mayStillStop true if a shutdown may be under way, so that the next run has to check the VM again
+ * @param mayStillStop true if the VM may still be shutting down. If it is running, the restart is then left to the next
+ * run.
  */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)

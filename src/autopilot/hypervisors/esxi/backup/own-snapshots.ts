@@ -54,8 +54,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Also remove snapshots that finished runs made under a different owner ID. The ID in the snapshot name changes when
-  // a service is renamed or the autopilot moves to a new container.
+  // Also remove leftover snapshots of finished runs whose name has a different owner ID. That ID changes when a service
+  // is renamed, or when the autopilot moves to a new container.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []

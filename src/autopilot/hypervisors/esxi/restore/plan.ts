@@ -14,9 +14,9 @@ const MAX_NAME_LENGTH = 80
 /** The VM that a restore creates. */
 export interface Goal {
   readonly name: string
-  /** True for a second VM next to the original, which needs another UUID and other MAC addresses. */
+  /** True if the VM is restored as a clone alongside the original. A clone needs a new UUID and new MAC addresses. */
   readonly isClone: boolean
-  /** The VM that is replaced. */
+  /** The existing VM that the restore replaces, if any. */
   readonly original?: Vm
 }
 

@@ -21,9 +21,11 @@ import {deleteUpload, uploadVm, type Uploaded} from './upload.js'
 const FREE_LICENSE_HINT = 'Restore with --to DIR, then upload and register the files in the ESXi Host Client'
 
 /**
- * Restores a backup, or completes an interrupted restore. `progress.staged` is the name of the new folder during the
- * upload, and the path of the `.vmx` file after it. The original VM is not touched until the upload is complete. Fails
- * with a `RestoreFailure`.
+ * Restores an ESXi VM, or completes an interrupted restore. The original VM is not touched until the upload is
+ * complete. Fails with a `RestoreFailure`.
+ *
+ * `progress.staged` holds the name of the upload folder at first, and the path of the `.vmx` file once the upload is
+ * complete.
  */
 export function restore(context: Context, request: RestoreRequest, attempt: RestoreContext): Async<RestoreResult> {
   const {service, settings} = context
@@ -168,8 +170,8 @@ function withoutOriginal(failed: Failure): RestoreFailure {
 }
 
 /**
- * Returns notes on what happened to the replaced VM, and which of its files are still needed.
- * @param original undefined if an earlier attempt has unregistered it
+ * Returns notes for the user about the VM that a restore has replaced, including which of its files are still needed.
+ * @param original the replaced VM; undefined if an earlier attempt has already unregistered it
  */
 function replacedVmNotes(
   {esxi}: Context,

@@ -9,11 +9,11 @@ import {deleteUpload} from './upload.js'
 
 /** An uploaded VM, and the original VM that it replaces. */
 export interface Swap {
-  /** Name of the folder of the upload. */
+  /** Name of the datastore folder that the restored VM was uploaded to. */
   readonly folder: string
   readonly original: Vm | undefined
   readonly wasRunning: boolean
-  /** Records that the upload can no longer be used. */
+  /** Records that the uploaded VM is being discarded, so that a later attempt does not reuse it. */
   readonly onDiscard: () => void
 }
 

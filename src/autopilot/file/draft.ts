@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {stringify} from 'yaml'
+import {Document, Scalar, visit} from 'yaml'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Declaration, FoundService, HostSetup} from '../hosts/kind.js'
@@ -28,7 +28,19 @@ export interface DraftChoices {
 
 /** Formats a value as one line of YAML. */
 export function inline(value: unknown): string {
-  return stringify(value, {collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0}).trimEnd()
+  const document = new Document(value)
+  visit(document, {
+    Scalar(_key, node) {
+      if (String(node.value).includes('\n')) node.type = Scalar.QUOTE_DOUBLE
+    },
+  })
+  const style = {
+    collectionStyle: 'flow',
+    doubleQuotedMinMultiLineLength: Infinity,
+    flowCollectionPadding: false,
+    lineWidth: 0,
+  } as const
+  return document.toString(style).trimEnd()
 }
 
 /**

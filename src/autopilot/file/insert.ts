@@ -1,5 +1,5 @@
 import {isDeepStrictEqual} from 'node:util'
-import {ok, type Result} from 'neverthrow'
+import {ok, Result} from 'neverthrow'
 import {isMap, isNode, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
 import {fail, type Failure} from '../../domain/failure.js'
 import {inline} from './draft.js'
@@ -26,16 +26,18 @@ export function definesService(text: string, name: string): boolean {
 
 /**
  * Adds a setting to YAML text, and keeps its comments and layout. Fails with `not-supported` if the edit would also
- * change other values, for example through a YAML anchor.
+ * change other values, for example through a YAML anchor. JSON text stays valid JSON.
  */
 export function insertSetting(text: string, {keys, service, value}: Insertion): Result<string, Failure> {
   const before = valuesOf(text)
   const parent = service === undefined ? sectionPath(before, keys[0]!) : servicePath(before, service)
   if (parent !== undefined) {
     const [index, ...path] = [...parent, ...keys]
-    const after = insertInto(text, documentsOf(text)[Number(index)]?.contents, path, value)
-    if (after !== undefined && isDeepStrictEqual(valuesOf(after), withValue(before, [...parent, ...keys], value)))
-      return ok(after)
+    const wanted = withValue(before, [...parent, ...keys], value)
+    const after = Result.fromThrowable(JSON.parse)(text).isOk()
+      ? `${JSON.stringify(valueAt(wanted, [0]), undefined, /^[\t ]+/m.exec(text)?.[0])}\n`
+      : insertInto(text, documentsOf(text)[Number(index)]?.contents, path, value)
+    if (after !== undefined && isDeepStrictEqual(valuesOf(after), wanted)) return ok(after)
   }
 
   return fail(
@@ -52,7 +54,7 @@ function documentsOf(text: string) {
 }
 
 /** Returns the value of each YAML document, or nothing if the text is invalid. */
-function valuesOf(text: string): unknown[] {
+export function valuesOf(text: string): unknown[] {
   const documents = documentsOf(text)
   return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())
 }

@@ -79,32 +79,6 @@ export function isDefaultFile(environment: AppEnvironment, file: string): boolea
   return [configFolder(environment), SYSTEM_FOLDER].some((folder) => file === path.join(folder, AUTOPILOT_FILE))
 }
 
-/**
- * Writes the config file. If the contents change, the previous version is saved next to it as a `.bak` file.
- * @param now ms since 1970
- * @returns the path of the `.bak` file, if one was written
- */
-export function writeAutopilotFile(
-  file: string,
-  text: string,
-  now: number,
-  {unique}: Pick<AppEnvironment, 'unique'>,
-): string | undefined {
-  fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-  const before = existingText(file)
-  if (before === text) return undefined
-  const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
-  const backupFile = before === undefined ? undefined : `${file}.${time}Z.bak`
-  if (backupFile !== undefined) {
-    fs.copyFileSync(file, backupFile)
-    fs.chmodSync(backupFile, 0o600)
-  }
-
-  // A config file may be a link into a repository of dotfiles.
-  replaceFile(before === undefined ? file : fs.realpathSync(file), text, unique())
-  return backupFile
-}
-
 /** Returns the contents of a config file, or undefined if the file does not exist. */
 export function existingText(file: string): string | undefined {
   return fs.existsSync(file) ? decodeText(fs.readFileSync(file), file).unwrapOr('') : undefined

@@ -9,7 +9,9 @@ import {approve} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
-import {existingText, writeAutopilotFile} from './load.js'
+import {valuesOf} from './insert.js'
+import {existingText} from './load.js'
+import {holdsPlainSecret} from './settings-of.js'
 
 /**
  * Changes a config file or its `services.d` folder under a lock. If the user had approved the files, the changed
@@ -70,11 +72,29 @@ export function replaceConfig(
   environment: AppEnvironment,
 ): ResultAsync<string | undefined, Failure> {
   return changeConfig(file, environment, () => {
-    if (existingText(file) === expected) return ok(writeAutopilotFile(file, text, now, environment))
-    return fail('conflict', `${file} was changed in the meantime, so nothing was saved`, {
-      hint: 'Run the command again',
-    })
+    if (existingText(file) !== expected)
+      return fail('conflict', `${file} was changed in the meantime, so nothing was saved`, {
+        hint: 'Run the command again',
+      })
+    if (expected === undefined) replaceFile(file, text, environment.unique())
+    if (expected === undefined || expected === text) return ok(undefined)
+    const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
+    const backupFile = `${file}.${time}Z.bak`
+    fs.copyFileSync(file, backupFile)
+    fs.chmodSync(backupFile, 0o600)
+    overwriteConfig(file, text, environment)
+    return ok(backupFile)
   })
+}
+
+/**
+ * Replaces an existing config file, or the file that it links to. Its owner and its readers stay the same, because the daemon may
+ * run as another user. A file with a secret becomes private.
+ */
+export function overwriteConfig(file: string, text: string, {unique}: AppEnvironment): void {
+  const {gid, mode, uid} = fs.statSync(file)
+  const allowed = holdsPlainSecret(valuesOf(text)) ? 0o600 : 0o644
+  replaceFile(fs.realpathSync(file), text, unique(), {uid, gid, mode: mode & allowed})
 }
 
 /**

@@ -50,6 +50,9 @@ export default class AutopilotServe extends CredentialCommand {
     // The daemon is mostly idle, so its memory matters more than its CPU time.
     limitHeapGrowth(0)
     const autopilot = await this.open('create')
+    const folder = await this.stateFolder()
+    this.daemonLog.stateFolder = folder
+    this.daemonLog.logFile = autopilot.settings.logFile
     const {daemons} = autopilot.state
     this.unwrap(daemons.register(autopilot.settings.file))
     this.onClose(() => daemons.unregister())
@@ -60,9 +63,6 @@ export default class AutopilotServe extends CredentialCommand {
         this.openWith({...settings, ...defined({stateDir: autopilot.settings.stateDir})}, 'create'),
     }
     const watch = new SettingsWatch(autopilot, reader, this.environment)
-    const folder = await this.stateFolder()
-    this.daemonLog.stateFolder = folder
-    this.daemonLog.logFile = autopilot.settings.logFile
     const log = (text: string): void => {
       this.daemonLog.write(text)
       this.note(text)

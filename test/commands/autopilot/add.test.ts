@@ -90,6 +90,44 @@ describe('autopilot add and autopilot edit', () => {
     expect(stderr).not.to.contain('hunter22')
   })
 
+  it('refuses a destination that would break a backup, or exclude files from it', async () => {
+    folder.write('photos/2025/dog.txt', 'a dog')
+    await succeeds('add folder photos')
+    await isRefused('add copy ./', 2, 'among its files')
+    await isRefused('add copy ./photos', 2, 'among its files')
+    await isRefused('add copy ./photos/2025', 2, 'dog.txt')
+    expect(fs.readdirSync(at('photos/2025'))).to.deep.equal(['dog.txt'])
+    folder.write(FILE, 'backup: {schedule: daily}\n')
+    await isRefused('add folder photos --root photos/2025', 2, 'dog.txt')
+    fs.mkdirSync(at('photos/empty'))
+    await succeeds('add folder photos --root photos/empty')
+  })
+
+  it('refuses a folder that no schedule would back up', async () => {
+    folder.write(FILE, `${original}  enabled: false\n`)
+    await isRefused('add folder photos', 6, 'backup.enabled')
+  })
+
+  it('reuses the generated password of a repository that a failed attempt may have created', async () => {
+    const restic = `[ "$1" = version ] && exit\necho "$RESTIC_PASSWORD" >> ${at('passwords')}; exit 1`
+    folder.write('bin/restic', `#!/bin/sh\n${restic}\n`, 0o755)
+    await autopilot('add copy ./usb --encrypt', {env: {PATH: `${at('bin')}:${process.env['PATH']}`}})
+    await succeeds('add copy ./usb --encrypt --skip-test')
+    const file = config().backup.copies[0].repository_password_file
+    expect(fs.readFileSync(file, 'utf8')).to.equal(folder.read('passwords'))
+    expect(fs.readdirSync(at('secrets'))).to.deep.equal([path.basename(file)])
+  })
+
+  it('keeps the permissions of the config file, unless it gets a secret', async () => {
+    const mode = (): number => fs.statSync(at(FILE)).mode & 0o777
+    fs.chmodSync(at(FILE), 0o644)
+    await succeeds('add folder photos')
+    await succeeds('edit', editor('echo "timezone: UTC" >> "$1"'))
+    expect(mode()).to.equal(0o644)
+    await succeeds('edit', editor(`echo "notifications: [{type: ntfy, url: '${url}/topic'}]" >> "$1"`))
+    expect(mode()).to.equal(0o600)
+  })
+
   it('needs --root for the first folder of a config file without a backup folder', async () => {
     folder.write(FILE, 'backup: {schedule: daily}\n')
     await isRefused('add folder photos', 2, '--root')

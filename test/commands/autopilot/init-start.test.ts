@@ -42,6 +42,13 @@ echo $! > ${at('pid')}`)
     expect(exitCode).to.equal(9)
   })
 
+  it('does not call a first backup complete if it lacks files', async () => {
+    home.write('photos/2025/dog.txt', 'a dog')
+    const words = 'autopilot init --folder photos --root photos/2025 --backend files --first-backup'.split(' ')
+    const {stdout} = await runCommand(words, {configDir: home.path})
+    expect(stdout).to.contain('first backup: done, with warnings for photos')
+  })
+
   it('reports that no daemon runs on a machine without systemd, and that the first backup failed', async () => {
     home.write('backups/photos', 'a file where the backup folder should be')
     const {exitCode, json} = await init('echo offline; exit 1')

@@ -3,6 +3,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import {DaemonLog} from '../../../src/autopilot/cli/log/file.js'
+import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
+import {Database} from '../../../src/autopilot/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/run-command.js'
 
@@ -32,6 +35,14 @@ describe('autopilot logs', () => {
     const {exitCode, stderr, stdout} = await logs([])
     expect([exitCode, stdout]).to.deep.equal([0, ''])
     expect(stderr).to.contain('homelab autopilot install --start')
+  })
+
+  it('shows that a daemon was refused because another one is running', async () => {
+    const database = Database.open(path.join(home.path, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
+    new DaemonRecords(database, process.ppid).register('other.yaml')
+    database.close()
+    expect((await runCommand(['autopilot', 'serve'], {configDir: home.path})).exitCode).to.equal(6)
+    expect((await messages()).join()).to.contain('already uses this state folder')
   })
 
   it('selects log entries by count, time and service, also from rotated files', async () => {

@@ -28,6 +28,18 @@ const CASES: readonly (readonly [layout: string, before: string, insertion: Inse
   ['an inline map', 'backup: { root: /b } # x\n', COPY, 'backup: { root: /b, copies: [{name: usb}] } # x\n'],
   ['an inline list', 'backup: {copies: [{name: a},]}\n', COPY, 'backup: {copies: [{name: a}, {name: usb},]}\n'],
   [
+    'a JSON file',
+    '{\n "backup": {\n  "root": "/b"\n }\n}\n',
+    COPY,
+    `${JSON.stringify({backup: {root: '/b', copies: [{name: 'usb'}]}}, undefined, 1)}\n`,
+  ],
+  [
+    'a list, and the value has line breaks',
+    'exclude:\n  - a\n',
+    {keys: ['exclude'], value: ['b\n- c']},
+    'exclude:\n  - a\n  - "b\\n- c"\n',
+  ],
+  [
     'the global section of a file with CRLF',
     'global:\r\n  backup:\r\n    root: /b\r\n',
     COPY,

@@ -1,9 +1,7 @@
-import fs from 'node:fs'
 import {Flags} from '@oclif/core'
 import {ok, safeTry, type Result} from 'neverthrow'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {localZone} from '../../../cli/process/environment.js'
-import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../autopilot.js'
@@ -11,7 +9,7 @@ import type {Async} from '../../catalog/payload.js'
 import {inline} from '../../file/draft.js'
 import {definesService, insertSetting, type Insertion} from '../../file/insert.js'
 import {existingText, loadAutopilot, serviceFiles} from '../../file/load.js'
-import {changeConfig, checkEditable, unusedSecretFile, writeSecret} from '../../file/save.js'
+import {changeConfig, checkEditable, overwriteConfig, unusedSecretFile, writeSecret} from '../../file/save.js'
 import type {Fields} from '../../services/kind.js'
 import type {KnownGuest} from '../../settings/known-guest.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
@@ -145,7 +143,7 @@ export abstract class AddCommand extends AutopilotCommand {
     return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
       for (const [key, secret] of Object.entries(addition.secrets ?? {}))
         writeSecret(files[key]!, secret.reveal(), environment)
-      replaceFile(fs.realpathSync(candidate.file), candidate.text, environment.unique())
+      overwriteConfig(candidate.file, candidate.text, environment)
       this.savedSecrets = files
       return candidate
     })

@@ -1,21 +1,24 @@
-import {randomBytes} from 'node:crypto'
+import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result} from 'neverthrow'
-import type {AppEnvironment} from '../../../config/locations.js'
+import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
 import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
+import {existingText} from '../../file/load.js'
+import {writeSecret} from '../../file/save.js'
 import {AutopilotInventory} from '../../hosts/proxmox.js'
 import {validName} from '../../settings/known-guest.js'
 import {hasPasswordInUrl, repositoryAddress} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
+import {backupFolders} from '../../sources/backup-folders.js'
 import {isFolderResponsive, isSameAddress} from '../../state/backup-folder.js'
-import {checkWritable, isSameDisk, localPath} from './folders.js'
+import {checkSeparate, checkWritable, isSameDisk, localPath} from './folders.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
@@ -63,6 +66,33 @@ export function newRepositoryPassword(): Secret {
   return new Secret(randomBytes(24).toString('base64url'))
 }
 
+/**
+ * The generated password of a destination that is not in the config file yet. An attempt that fails or is interrupted may already
+ * have created the repository, which the next attempt can open only with the same password.
+ */
+export class PendingPassword {
+  readonly value: Secret
+  readonly #file: string
+
+  constructor(
+    address: string,
+    private readonly environment: AppEnvironment,
+  ) {
+    const id = createHash('sha256').update(address).digest('hex').slice(0, 16)
+    this.#file = path.join(secretsFolder(environment), `autopilot-pending-${id}`)
+    const earlier = existingText(this.#file)?.trim()
+    this.value = earlier ? new Secret(earlier) : newRepositoryPassword()
+  }
+
+  save(): void {
+    writeSecret(this.#file, this.value.reveal(), this.environment)
+  }
+
+  remove(): void {
+    fs.rmSync(this.#file, {force: true})
+  }
+}
+
 /** Fails with `already-exists` if the config file has a destination at this address. */
 export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddress): Result<void, Failure> {
   const same = destinationsOf(settings).find(({backup}) =>
@@ -97,7 +127,7 @@ export async function sharedDiskWarning(
  * Checks that backup copies can be stored at a destination. Unless the autopilot was opened read-only, also prepares
  * it: writes an ID file to the disk and creates the restic repository. Fails with `not-found` for a missing folder or
  * storage, with `permission` for a read-only folder, and with `refused` for a disk that is not mounted. Passes on
- * restic's errors.
+ * the failures of `checkSeparate` and restic.
  */
 export function prepareDestination(autopilot: Autopilot, destination: DestinationSettings): Async<void> {
   const {backup} = destination
@@ -117,6 +147,8 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
       yield* openMarkedFolder(folder, destination, autopilot, {create: false})
       yield* checkConnected(folder)
       yield* checkWritable(folder)
+      const folders = await backupFolders({backup, copies: []})
+      for (const service of autopilot.settings.services) yield* await checkSeparate(service, folders, autopilot)
       yield* openMarkedFolder(folder, destination, autopilot, {create})
     }
 

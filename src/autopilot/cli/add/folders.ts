@@ -3,9 +3,14 @@ import path from 'node:path'
 import {ok, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import {query, tagged} from '../../programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../../programs/program.js'
+import {kindOf} from '../../services/list.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {excludedFolders, filesBesideBackups} from '../../sources/backup-folders.js'
+import {isSameAddress} from '../../state/backup-folder.js'
 
 /**
  * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large
@@ -42,6 +47,31 @@ export function checkReadable(folder: string, host: RemoteHost | undefined, prog
       return fail('permission', `cannot read ${folder}${where}`, {hint: 'Use a login that can read the folder'})
     return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${where}, so it cannot be backed up`))
   })
+}
+
+/**
+ * Fails with `usage` if storing backups in one of the folders would stop the backups of a service, or exclude files from them.
+ * @param folders destination folders on this machine, from `backupFolders`
+ */
+export async function checkSeparate(
+  service: ServiceSettings,
+  folders: readonly string[],
+  {programs, settings}: Autopilot,
+): Promise<Result<void, Failure>> {
+  if (service.host !== undefined || !service.backup || folders.length === 0) return ok()
+  const paths = (await kindOf(service).layout?.paths(service, programs))?.unwrapOr(service.paths) ?? []
+  const hint = 'Store the backups in a new, empty folder'
+  for (const folder of folders) {
+    if (excludedFolders(service, paths, [folder]).isErr() || paths.some((own) => isSameAddress(folder, own)))
+      return fail('usage', `the backups of ${service.name} would be stored among its files, in ${folder}`, {hint})
+    const [file] = filesBesideBackups(paths, [folder], settings.services)
+    if (file !== undefined)
+      return fail('usage', `the backups of ${service.name} would lack ${file}, because it is in a backup folder`, {
+        hint,
+      })
+  }
+
+  return ok()
 }
 
 /** Returns a folder if it exists, or else its closest parent that does. */

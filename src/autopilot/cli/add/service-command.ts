@@ -15,8 +15,9 @@ import {sshAddress} from '../../settings/fields.js'
 import {validName} from '../../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.js'
 import {primaryTarget, storesFiles} from '../../settings/target.js'
+import {backupFolders} from '../../sources/backup-folders.js'
 import {AddCommand, addFlags, checkName, type Addition} from './command.js'
-import {checkReadable, checkWritable, localPath} from './folders.js'
+import {checkReadable, checkSeparate, checkWritable, localPath} from './folders.js'
 import {rootQuestion, typedAnswer, unanswered} from './questions.js'
 
 export const serviceFlags = {
@@ -118,6 +119,12 @@ export abstract class AddServiceCommand extends AddCommand {
     const isDeployed = this.container !== undefined
     const warn = (text: string): Promise<void> => this.warning(text)
     return safeTry(async function* () {
+      if (!service.backup) {
+        return fail('conflict', `${name} would not be backed up on schedule, because backup.enabled is false`, {
+          hint: 'To turn backups on: homelab autopilot edit',
+        })
+      }
+
       for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
       yield* drivers.source(service).check()
       // Do not test the backup folder if the autopilot is deployed to a container, because the folder is in that
@@ -130,6 +137,7 @@ export abstract class AddServiceCommand extends AddCommand {
         return fail('usage', `${folder} is inside the backup folder ${root}`, {
           hint: 'Choose a folder outside the backup folder',
         })
+      yield* await checkSeparate(service, await backupFolders(settings), autopilot)
       if (destination.folder !== undefined) yield* checkWritable(destination.folder)
       return ok(`${folder} is readable, and its backups go to ${address}`)
     })

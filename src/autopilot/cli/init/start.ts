@@ -6,6 +6,7 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {until} from '../../../domain/time/until.js'
 import type {Autopilot} from '../../autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../dashboard/access/login-codes.js'
+import type {ServiceResult} from '../../jobs/backup.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {dashboardLogin} from '../access/login-link.js'
 import {programFor} from '../deploy/container-plan.js'
@@ -112,11 +113,24 @@ export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPla
 }
 
 async function backUp(setup: Setup): Promise<Proof> {
+  const {state, timing} = setup.autopilot
+  const start = timing.now()
   const isOk = (await runStep(setup, 'backup:run')) === 0
-  const line = isOk
-    ? 'first backup: done and verified'
-    : `first backup: failed, see above. To try again: homelab autopilot backup run${setup.fileWords}`
-  return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [line], isOk}
+  const results = state
+    .backupAttempts(start)
+    .map(({service}) => state.lastStep(service, 'backup')?.result as ServiceResult | undefined)
+  const outcome = isOk
+    ? backupOutcome(results.filter((result) => result !== undefined))
+    : `failed, see above. To try again: homelab autopilot backup run${setup.fileWords}`
+  return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [`first backup: ${outcome}`], isOk}
+}
+
+/** Describes a backup run without failures. There are no results if it had nothing to back up, or if it ran in a container. */
+function backupOutcome(results: readonly ServiceResult[]): string {
+  if (results.length === 0) return 'see the result above'
+  const warned = results.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)
+  if (warned.length === 0) return 'done and verified'
+  return `done, with warnings for ${warned.map(({service}) => service).join(', ')}; see above`
 }
 
 async function deploy(setup: Setup): Promise<Proof> {

@@ -4,8 +4,8 @@ import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot
 import {
   checkNewAddress,
   destinationName,
-  newRepositoryPassword,
   parseDestination,
+  PendingPassword,
   prepareDestination,
   REMOVABLE_MAX_AGE,
   sharedDiskWarning,
@@ -60,10 +60,11 @@ export default class AutopilotAddCopy extends AddCommand {
     const isEncrypted = key === 'repository' || flags.encrypt || passwordFile !== undefined
     if (key === 'storage' && isEncrypted) this.fail('usage', `cannot encrypt the Proxmox VE storage ${address}`)
     if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
-    const password =
+    const given =
       passwordFile === undefined
-        ? newRepositoryPassword()
+        ? undefined
         : await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
+    const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const options = defined({
       environment_file: variables && localPath(variables, this.environment),
       max_age: flags['max-age'] ?? (flags.removable ? REMOVABLE_MAX_AGE : undefined),
@@ -72,7 +73,7 @@ export default class AutopilotAddCopy extends AddCommand {
     const addition: Addition = {
       noun: 'destination',
       name,
-      secrets: isEncrypted ? {repository_password: password} : {},
+      secrets: defined({repository_password: given ?? generated?.value}),
       insertions(settings, secretKeys) {
         const entry = {name, [isEncrypted ? 'repository' : key]: address, ...secretKeys, ...options}
         return checkNewAddress(settings, copy)
@@ -81,6 +82,7 @@ export default class AutopilotAddCopy extends AddCommand {
       },
       test: (autopilot, isDryRun) => {
         const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
+        if (!isDryRun) generated?.save()
         return prepareDestination(autopilot, destination).map(async () => {
           const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined
           if (warning !== undefined) await this.warning(warning)
@@ -91,8 +93,9 @@ export default class AutopilotAddCopy extends AddCommand {
     }
     const result = await this.add(addition, flags)
     const saved = this.savedSecrets['repository_password']
-    if (saved !== undefined)
-      this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
+    if (saved === undefined) return result
+    generated?.remove()
+    this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
     return result
   }
 

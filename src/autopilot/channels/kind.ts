@@ -45,6 +45,8 @@ export interface ChannelKind {
   readonly type: string
   /** Describes the channel type in the JSON Schema and in the configuration reference. */
   readonly description: string
+  /** Shown beside the type in the menu of `autopilot add alert`. */
+  readonly menuNote?: string
   readonly settings: ChannelSettings
   /**
    * Makes one attempt to send a message. Fails with `unreachable` if the message was not delivered, `outcome-unknown`
@@ -79,6 +81,7 @@ export function isSecret(setting: SecretSetting | z.ZodMiniType): setting is Sec
 export function channelKind<S extends ChannelSettings>(kind: {
   readonly type: string
   readonly description: string
+  readonly menuNote?: string
   readonly settings: S
   send(settings: Values<S>, message: Message, means: ChannelContext): PromiseLike<Result<void, Failure>>
   check?(settings: Values<S>): PromiseLike<Result<void, Failure>>

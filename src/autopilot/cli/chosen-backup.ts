@@ -94,7 +94,7 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
       await command.warning(`${finding.message} (finding ${finding.id})`)
     command.note(`newest backup: ${datedId(newest)}`)
     command.note(`held backup:   ${datedId(backup)}`)
-    const question = `Restore the held backup ${backup.id}, from before the data changed, instead of the newest one?`
+    const question = 'Restore the held backup, from before the data changed?'
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
     // If `--from` names a destination, look up the backup there by its time, because its ID differs from one
     // destination to the next.

@@ -25,7 +25,7 @@ export function heldWarning({backup, finding}: Held): string {
 }
 
 export function datedId({id, time}: Backup): string {
-  return `${id} (${asTime(new Date(time).toISOString())})`
+  return `${shortBackupId(id)} (${asTime(new Date(time).toISOString())})`
 }
 
 /** Adds a restic snapshot's date to a restore plan. Other backups have the date in their ID. */

@@ -49,6 +49,22 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
   )
 }
 
+/**
+ * Sets a top-level setting to a single value, and keeps the comments and layout of the YAML text. Fails with
+ * `not-supported` if the edit would also change other values, for example through a YAML anchor.
+ */
+export function replaceSetting(text: string, keys: readonly string[], value: string): Result<string, Failure> {
+  const before = valuesOf(text)
+  const path = [...sectionPath(before, keys[0]!), ...keys]
+  if (valueAt(before, path) === undefined) return insertSetting(text, {keys, value})
+  const [start, end] = rangeOf(documentsOf(text)[0]?.getIn(path.slice(1), true))
+  const after = text.slice(0, start) + JSON.stringify(value) + text.slice(end)
+  if (isDeepStrictEqual(valuesOf(after), withValue(before, path, value))) return ok(after)
+  return fail('not-supported', `cannot change ${keys.join('.')} without changing other settings`, {
+    hint: 'Change it by hand: homelab autopilot edit',
+  })
+}
+
 function documentsOf(text: string) {
   return parseAllDocuments(text, {merge: true})
 }

@@ -443,7 +443,7 @@ function guestState(
       (guest) => ({
         dependsOn: [monitored('node', guest.node)],
         ...(guest.status === 'unknown'
-          ? {problem: `the state of ${guestLabel(guest)} is unknown`}
+          ? {problem: `the state of ${guestLabel(guest)} is unknown, because node ${guest.node} does not report it`}
           : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
       }),
       ({message}) => {

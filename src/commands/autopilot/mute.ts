@@ -2,6 +2,7 @@ import {Args, Flags} from '@oclif/core'
 
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
 import {durationFlag} from '../../cli/flags.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 
 export default class AutopilotMute extends MuteCommand {
   static override summary = 'Mute alerts for a service, node or storage.'
@@ -33,6 +34,10 @@ export default class AutopilotMute extends MuteCommand {
       const name = await this.alertName(autopilot, args.name)
       if (flags.off) state.messages.unmute(name)
       else state.messages.mute(name, flags.for === undefined ? undefined : timing.now() + flags.for)
+      if (!flags.off && flags.for === undefined)
+        this.note(
+          `muted alerts for ${name} until it recovers. To unmute: homelab autopilot unmute ${shellWord(name)}${this.fileWords}`,
+        )
     }
 
     return this.presentMutes(autopilot)

@@ -197,6 +197,40 @@ describe('autopilot add and autopilot edit', () => {
     }
   })
 
+  it('refuses a folder for copies of guests without SSH to the nodes, and accepts it for file backups only', async () => {
+    const cluster = await startCluster()
+    try {
+      folder.write(FILE, `${original}  storage: nas\nguests: all\n`)
+      folder.write('bin/ssh', '#!/bin/sh\necho "Permission denied (publickey)." >&2\nexit 255\n')
+      fs.chmodSync(at('bin/ssh'), 0o755)
+      const options = {env: {...cluster.env, HOMELAB_SIMULATOR_SSH: '1', PATH: `${at('bin')}:${process.env['PATH']}`}}
+      await succeeds('add folder photos', options)
+      await isRefused('add copy ./usb', 8, 'the simulator cannot transfer backups', {env: cluster.env})
+      const {exitCode, stderr} = await autopilot('add copy ./usb', options)
+      expect(exitCode).not.to.equal(0)
+      expect(stderr).to.match(/cannot copy the backups of VMs and containers to usb: .*Permission denied/)
+      expect(stderr).to.contain('ssh-copy-id')
+      expect(stderr).to.contain('add --service photos')
+      expect([config().backup.copies, fs.readdirSync(at('usb'))]).to.deep.equal([undefined, []])
+      await isRefused('add copy ./usb --service fotos', 5, '"fotos" not found', options)
+      await succeeds('add copy ./usb --service photos', options)
+      await succeeds('backup run photos', options)
+      await succeeds('backup copy --to usb', options)
+    } finally {
+      await cluster.stop()
+    }
+  })
+
+  it('sets and changes the backup time with autopilot schedule, and keeps comments', async () => {
+    expect((await succeeds('schedule --json')).json()).to.include({schedule: '03:30', changed: false})
+    await succeeds('schedule 02:00')
+    await succeeds('schedule 04:15')
+    expect(folder.read(FILE)).to.equal(`${original}  schedule: "04:15"\n`)
+    await isRefused('schedule soon', 2, 'invalid schedule "soon"')
+    folder.write(FILE, `${original}  schedule: &night '03:00'\nupdates: {schedule: *night}\n`)
+    await isRefused('schedule 02:00', 8, 'homelab autopilot edit')
+  })
+
   it('keeps a change that was made to the config file while the new entry was tested', async () => {
     onRequest = () => fs.appendFileSync(at(FILE), 'timezone: UTC\n')
     await succeeds(`add check web http --new --url ${url}`)

@@ -19,6 +19,7 @@ import {destinationsOf} from '../../settings/target.js'
 import {backupFolders} from '../../sources/backup-folders.js'
 import {isFolderResponsive, isSameAddress} from '../../state/backup-folder.js'
 import {checkSeparate, checkWritable, isSameDisk, localPath} from './folders.js'
+import {checkGuestCopies} from './guest-copies.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
@@ -174,4 +175,25 @@ function checkConnected(folder: string): Result<void, Failure> {
 
 function folderOf({repository, root}: BackupSettings): string | undefined {
   return repository !== undefined && path.isAbsolute(repository) ? repository : root
+}
+
+/**
+ * Tests and prepares a new destination, and returns a sentence about what worked. Fails like `checkGuestCopies` and
+ * `prepareDestination`.
+ */
+export function testCopy(
+  command: {warning(text: string): Promise<void>},
+  autopilot: Autopilot,
+  {address, isDeployed, key, name}: CopyAddress & {readonly name: string; readonly isDeployed: boolean},
+  isDryRun: boolean,
+): Async<string> {
+  const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
+  return safeTry(async function* () {
+    // A deployed autopilot gets its own SSH access from `deploy`.
+    if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
+    yield* prepareDestination(autopilot, destination)
+    const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined
+    if (warning !== undefined) await command.warning(warning)
+    return ok(`${address} is ${isDryRun ? 'reachable' : 'ready for copies'}`)
+  })
 }

@@ -15,6 +15,8 @@ import {typedAnswer, unanswered} from './questions.js'
 export interface Kind {
   readonly type: string
   readonly description: string
+  /** Shown beside the type in menus. */
+  readonly menuNote?: string
   readonly settings?: ChannelSettings
 }
 
@@ -106,7 +108,11 @@ export function kindQuestions(
   asksOptional: (kind: Kind, setting: Setting) => boolean = () => false,
 ): Question[] {
   const given = typed.args['type']
-  const choices = kinds.map(({description, type}) => ({value: type, text: type, details: firstSentence(description)}))
+  const choices = kinds.map(({description, menuNote, type}) => ({
+    value: type,
+    text: menuNote === undefined ? type : `${type}  ${menuNote}`,
+    details: firstSentence(description),
+  }))
   const questions: Question[] = [{key: 'type', ask, choices: () => choices}]
   for (const kind of kinds.filter(({type}) => given === undefined || type === given)) {
     for (const setting of settingsOf(kind)) {

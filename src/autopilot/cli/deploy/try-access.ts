@@ -141,9 +141,9 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
 
 /**
  * Tests SSH to a node by running a command as root, as the autopilot's jobs do. For a non-root SSH user, this also
- * tests sudo.
+ * tests sudo. Fails like `NodeSshService.target` and `Programs.run`.
  */
-function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
+export function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
   return safeTry(async function* () {
     const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
     const login = `${target.user}@${target.host}`

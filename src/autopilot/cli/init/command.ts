@@ -18,6 +18,7 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {isInCluster} from '../../settings/target.js'
 import {sendTestAlert} from '../add/alert.js'
 import {prepareDestination, sharedDiskWarning} from '../add/copy.js'
+import {checkGuestCopies} from '../add/guest-copies.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {reportSpace, reportUncovered} from '../findings.js'
 import {capacityLine} from './backend.js'
@@ -139,7 +140,10 @@ export abstract class InitCommand extends DiscoveryCommand {
   protected async prepareCopies(settings: AutopilotSettings): Promise<void> {
     if (!this.isAsked) return
     for (const copy of settings.copies) {
-      const prepared = await prepareDestination(await this.openWith(settings, 'create'), copy)
+      const autopilot = await this.openWith(settings, 'create')
+      const readable = await checkGuestCopies(autopilot, copy)
+      if (readable.isErr()) await this.warning(readable.error.message)
+      const prepared = await prepareDestination(autopilot, copy)
       const {root} = copy.backup
       const warning = prepared.isErr()
         ? `cannot store copies in ${copy.name} yet: ${prepared.error.message}`

@@ -50,7 +50,7 @@ export async function askStartPlan(
       : {
           value: 'serve',
           text: 'In this terminal',
-          details: 'systemd is not running here, so the autopilot stops when you log out',
+          details: 'no systemd here: keep this terminal open, and run commands in another',
         },
   ]
   // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container

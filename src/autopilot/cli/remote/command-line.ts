@@ -35,6 +35,7 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:folder': () => true,
   'autopilot:deploy': () => true,
   'autopilot:edit': () => true,
+  'autopilot:schedule': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': () => true,
   'autopilot:schema': () => true,

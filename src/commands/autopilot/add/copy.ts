@@ -6,15 +6,15 @@ import {
   destinationName,
   parseDestination,
   PendingPassword,
-  prepareDestination,
   REMOVABLE_MAX_AGE,
-  sharedDiskWarning,
+  testCopy,
 } from '../../../autopilot/cli/add/copy.js'
 import {localPath} from '../../../autopilot/cli/add/folders.js'
 import {copyQuestions} from '../../../autopilot/cli/add/questions.js'
+import type {ServiceSettings} from '../../../autopilot/settings/settings.js'
 import {destinationsOf} from '../../../autopilot/settings/target.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import {textFlag} from '../../../cli/flags.js'
+import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {defined} from '../../../domain/defined.js'
@@ -23,6 +23,7 @@ export default class AutopilotAddCopy extends AddCommand {
   static override summary = 'Add a second destination for backups, such as a USB disk.'
   static override description = [
     'Checks that the destination is writable, prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
+    'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
     'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
   ].join('\n\n')
   static override examples = [
@@ -35,6 +36,7 @@ export default class AutopilotAddCopy extends AddCommand {
   }
   static override flags = {
     name: textFlag('Name of the destination. Default: derived from its address.', 'NAME'),
+    service: textsFlag('Copy only the backups of this service. Can be repeated. Default: all services.', 'NAME'),
     removable: Flags.boolean({description: `The disk may be unplugged. Short for --max-age ${REMOVABLE_MAX_AGE}.`}),
     'max-age': textFlag('Let the destination be offline until its newest copy is this old.', 'DURATION'),
     place: textFlag('Physical location of the destination, such as home or office.', 'LOCATION'),
@@ -43,8 +45,6 @@ export default class AutopilotAddCopy extends AddCommand {
     'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
     ...addFlags,
   }
-
-  protected override readonly needsGuests = false
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     await this.fileSettings()
@@ -65,33 +65,34 @@ export default class AutopilotAddCopy extends AddCommand {
         ? undefined
         : await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
     const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
+    const {settings, state} = await this.open()
+    const backedUp = settings.services.filter(({backup}) => backup)
+    const services = flags.service === undefined ? backedUp : await this.named(backedUp, flags.service)
     const options = defined({
       environment_file: variables && localPath(variables, this.environment),
       max_age: flags['max-age'] ?? (flags.removable ? REMOVABLE_MAX_AGE : undefined),
       place: flags.place,
+      services: flags.service && services.map((service) => service.name),
     })
     const addition: Addition = {
       noun: 'destination',
       name,
       secrets: defined({repository_password: given ?? generated?.value}),
-      insertions(settings, secretKeys) {
+      insertions(current, secretKeys) {
         const entry = {name, [isEncrypted ? 'repository' : key]: address, ...secretKeys, ...options}
-        return checkNewAddress(settings, copy)
-          .andThen(() => checkName('destination', name, destinationsOf(settings)))
+        return checkNewAddress(current, copy)
+          .andThen(() => checkName('destination', name, destinationsOf(current)))
           .map(() => [{keys: ['backup', 'copies'], value: [entry]}])
       },
       test: (autopilot, isDryRun) => {
-        const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
         if (!isDryRun) generated?.save()
-        return prepareDestination(autopilot, destination).map(async () => {
-          const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined
-          if (warning !== undefined) await this.warning(warning)
-          return `${address} is ${isDryRun ? 'reachable' : 'ready for copies'}`
-        })
+        return testCopy(this, autopilot, {...copy, name, isDeployed: this.container !== undefined}, isDryRun)
       },
-      next: await this.nextStep(name),
+      next: await this.nextStep(name, services),
     }
     const result = await this.add(addition, flags)
+    if (!flags['dry-run'] && state.daemons.find(settings.file) !== undefined)
+      this.note('the running daemon also starts copying within a minute. To follow it: homelab autopilot logs')
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
     generated?.remove()
@@ -100,9 +101,8 @@ export default class AutopilotAddCopy extends AddCommand {
   }
 
   /** `backup copy` fails for a service that has no backup yet, while `backup run` also makes the copies. */
-  private async nextStep(name: string): Promise<Addition['next']> {
-    const {catalog, settings} = await this.open()
-    const services = settings.services.filter(({backup}) => backup)
+  private async nextStep(name: string, services: readonly ServiceSettings[]): Promise<Addition['next']> {
+    const {catalog} = await this.open()
     const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
     return hasBackups ? ['copy your backups now', `backup copy --to ${name}`] : ['back up and copy now', 'backup run']
   }

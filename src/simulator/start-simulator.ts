@@ -252,7 +252,7 @@ class RunningSimulator implements Simulator {
     const mainPort = isFirst ? (this.options.port ?? 0) : this.first().port
     const own = /^127\./.test(node.ip) ? node.ip : '127.0.0.1'
     const remembered = this.ports.get(node.node)
-    // like in a real cluster, each node has its own address with the same port, if this computer has these addresses
+    // like in a real cluster, each node has its own address with the same port, if this machine has these addresses
     const attempts = [
       ...(remembered === undefined ? [] : [{host: own, port: remembered}]),
       ...(own !== '127.0.0.1' || isFirst ? [{host: own, port: mainPort}] : []),

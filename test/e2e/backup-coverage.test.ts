@@ -99,7 +99,7 @@ for (const pveVersion of RELEASES) {
       const {stderr, json} = await cluster.run(['proxmox', 'backup', 'coverage', 'git', '--json'], {runtime: {now}})
       expect(json()[0]).to.have.property('coverage', 'ok')
       expect(json()[0]).to.have.property('ageSeconds').that.is.lessThan(60)
-      expect(stderr).to.match(/warning: the server clock is \d+ minutes ahead of the clock of this computer/)
+      expect(stderr).to.match(/warning: the server clock is \d+ minutes ahead of the clock of this machine/)
     })
 
     it('coverage does not count the backup of another guest', async () => {

@@ -153,8 +153,8 @@ const GUESTS: readonly (readonly [what: string, keyof typeof OUTCOMES, Inject])[
   ['pvestatd hangs', 'ok', (lab) => lab.fault({kind: 'pvestatd-hang', node: 'pve1'})],
   ['answers are cut off', 'fails', (lab) => lab.fault({kind: 'truncate', method: 'GET', times: 'always'})],
   ['the task ends with warnings', 'ok', (lab) => lab.fault({kind: 'task-warn', type: 'vzdump'})],
-  ['the clock of this computer is a year behind', 'ok', (lab) => (lab.now = () => Date.now() - YEAR_MS)],
-  ['the clock of this computer is a year ahead', 'ok', (lab) => (lab.now = () => Date.now() + YEAR_MS)],
+  ['the clock of this machine is a year behind', 'ok', (lab) => (lab.now = () => Date.now() - YEAR_MS)],
+  ['the clock of this machine is a year ahead', 'ok', (lab) => (lab.now = () => Date.now() + YEAR_MS)],
 ]
 
 const FILES: typeof GUESTS = [

@@ -23,7 +23,7 @@ export interface UrlHeaders {
 const TIMEOUT_MS = 10_000
 
 /**
- * Downloads from a URL with the network of this computer, because simulated nodes have none. Throws a PveError with the message
+ * Downloads from a URL with the network of this machine, because simulated nodes have none. Throws a PveError with the message
  * of the node's download program.
  */
 export async function fetchUrl(
@@ -43,7 +43,7 @@ export async function fetchUrl(
   return {size, digest: hash.digest('hex'), head: Buffer.concat(head)}
 }
 
-/** Requests the headers of a URL with the network of this computer. */
+/** Requests the headers of a URL with the network of this machine. */
 export async function headUrl(url: string): Promise<UrlHeaders> {
   const response = await withTimeLimit(TIMEOUT_MS, (signal) => open(url, 'HEAD', signal))
   response.resume()

@@ -132,7 +132,7 @@ describe('an autopilot config file with guests: all', () => {
     await homelab('vm', 'create', 'git', 'ubuntu-22.04', '--vmid', '150', '--node', 'pve1')
     expect((await status()).get('git-150')).to.include({backup: 'missing', guest: 'git'})
     const {result} = await homelab('autopilot', 'backup', 'list', 'git')
-    expect(result).to.have.nested.property('error.message', '"git" may be forge or git-150')
+    expect(result).to.have.nested.property('error.message', '"git" is ambiguous: it may be forge or git-150')
   })
 
   it('backs up a VM without a name', async () => {

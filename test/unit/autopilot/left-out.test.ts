@@ -102,11 +102,11 @@ const OMISSION_TESTS: Readonly<Record<string, string>> = {
   systemd: 'fails for a path that is missing before, or after, the tree is read',
   generic: 'fails for a path that is missing before, or after, the tree is read',
   unraid: 'a backup of the boot device fails if the device has dropped off its mount point',
-  docker: 'consists of its folder, volumes and mounts, wherever links lead',
-  libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
+  docker: 'a project consists of its folder, volumes and mounts, with symbolic links resolved',
+  libvirt: 'a libvirt disk that is missing or is not a file is reported as left out',
   esxi: 'a backup follows disks into subfolders and other datastores, and lists those that it leaves out',
   'plugin-guest': 'reports a component that is left out, and keeps the replaced guest that still has it',
-  plugin: 'is everything if a plugin succeeds without writing a file',
+  plugin: 'a plugin that succeeds without writing a file is reported',
 }
 
 it('every service type has a test that omits a component from its backup', () => {

@@ -49,10 +49,14 @@ describe('probe', () => {
       ...[`${host} answers 200`, undefined],
     ])
     expect(await check(200, {contains: 'ready'})).to.equal(undefined)
-    expect(await check(200, {contains: 'maintenance'})).to.equal(`${host} answers without "maintenance"`)
+    expect(await check(200, {contains: 'maintenance'})).to.equal(`${host} returned a response without "maintenance"`)
     expect(await check(200, {json: {installed: true, 'data.state': 'ready'}})).to.equal(undefined)
-    expect(await check(200, {json: {installed: 'true'}})).to.equal(`${host} answers with installed: true`)
-    expect(await check(200, {json: {'data.none.x': 1}})).to.equal(`${host} answers with data.none.x: nothing`)
+    expect(await check(200, {json: {installed: 'true'}})).to.equal(
+      `${host} returned the unexpected JSON value installed: true`,
+    )
+    expect(await check(200, {json: {'data.none.x': 1}})).to.equal(
+      `${host} returned the unexpected JSON value data.none.x: nothing`,
+    )
   })
 
   for (const {path: urlPath, problem, settings, title} of REDIRECT_CASES) {
@@ -85,13 +89,13 @@ describe('probe', () => {
     const deep = `{"a": ${'['.repeat(depth)}${']'.repeat(depth)}}`
     const port = await listen(http.createServer((_, response) => response.end(deep)))
     const check = {...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/`, json: {a: 1}} as const
-    expect(await run(check)).to.equal(`127.0.0.1:${port} answers with a: a list`)
+    expect(await run(check)).to.equal(`127.0.0.1:${port} returned the unexpected JSON value a: a list`)
   })
 
   it('a check that throws is reported as broken, and does not affect other checks', async () => {
     expect(await run({...LIMIT, type: 'command', command: ['true', '\0']})).to.match(/^cannot check: .*null bytes/)
     expect(await run({...LIMIT, type: 'dns', name: 'nas.lan', server: 'router'})).to.equal(
-      'cannot check: server must be an IP address, not router',
+      'cannot check: the DNS server must be an IP address, not router',
     )
   })
 
@@ -147,7 +151,7 @@ describe('probe', () => {
     const check = {...LIMIT, type: 'dns', name: 'nas.lan', server: `127.0.0.1:${server.address().port}`} as const
     expect(await run(check)).to.equal(undefined)
     expect(await run({...check, address: '192.0.2.7'})).to.equal(undefined)
-    expect(await run({...check, address: '192.0.2.8'})).to.equal('nas.lan has the address 192.0.2.7')
+    expect(await run({...check, address: '192.0.2.8'})).to.equal('nas.lan resolves to 192.0.2.7 instead of 192.0.2.8')
   })
 
   it('a command check needs exit code 0 or the expected output', async () => {

@@ -169,7 +169,7 @@ describe('copies', () => {
     const [{signature: _, ...other}, {archive, createdAt, run}] = [read(old!), read(last!)]
     fs.copyFileSync(lab.at(`usb/photos/${other.archive}`), lab.at(`usb/photos/${archive}`))
     lab.write(`usb/photos/${last}`, JSON.stringify({...other, archive, createdAt, run}))
-    const problem = `${last!.replace('.json', '')} was replaced by another backup`
+    const problem = `${last!.replace('.json', '')} was replaced by another backup with the same ID`
     for (const _ of [1, 2]) {
       const {exitCode, result} = await lab.run('backup', 'verify', '--from', 'usb')
       expect([exitCode, result.results[0].error?.message]).to.deep.equal([10, problem])

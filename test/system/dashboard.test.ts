@@ -284,7 +284,7 @@ describe('dashboard', () => {
     const page = await visit({viewport: PHONE})
     await page.click('.findings >> a:text-is("photos")')
     await page.waitForURL('**/services/photos*')
-    expect(await page.textContent('section:has(#backups)')).to.contain('kept for finding')
+    expect(await page.textContent('section:has(#backups)')).to.contain('kept because of finding')
     await page.getByRole('link', {name: 'Restore the held backup'}).click()
     await page.getByRole('link', {name: 'Restore in place instead'}).click()
     await page.fill('[name=answer]', 'photos')
@@ -300,7 +300,7 @@ describe('dashboard', () => {
     await page.waitForURL('**/services/photos')
     expect(await page.textContent('main'))
       .not.to.contain('deleted-album')
-      .and.not.contain('kept for finding')
+      .and.not.contain('kept because of finding')
     await page.context().close()
   })
 

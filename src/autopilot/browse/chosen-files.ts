@@ -74,7 +74,8 @@ function moveOut(temporary: string, chosen: string, target: string): void {
   const parent = path.dirname(restored)
   // A forged backup could replace a parent folder with a symbolic link. The rename below could then move any file on
   // this machine.
-  if (fs.realpathSync(parent) !== parent) throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}`)
+  if (fs.realpathSync(parent) !== parent)
+    throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}, which is unsafe to follow`)
   if (exists(target)) throw new Error('another program created this path during the restore')
 
   // Only root can move an entry out of a read-only directory, or move a read-only directory.

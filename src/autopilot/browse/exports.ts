@@ -61,7 +61,7 @@ export function readTexts(autopilot: Autopilot, service: ServiceSettings, backup
     for await (const chunk of chunks) {
       bytes += chunk.length
       isTooLarge = bytes > MAX_BYTES
-      if (isTooLarge) throw new Error('the export of the cluster is too large')
+      if (isTooLarge) throw new Error('the export of the cluster configuration is too large')
       yield chunk
     }
   }
@@ -76,6 +76,10 @@ export function readTexts(autopilot: Autopilot, service: ServiceSettings, backup
   return openBackup(autopilot, service, backup)
     .andThen((payload) => tarOf(payload, backup.id))
     .andThen((stream) => stream.read(collect))
-    .mapErr((failed) => (isTooLarge ? failure('check-failed', `${backup.id} is too large for an export`) : failed))
+    .mapErr((failed) =>
+      isTooLarge
+        ? failure('check-failed', `backup ${backup.id} is too large for an export of the cluster configuration`)
+        : failed,
+    )
     .map(() => files)
 }

@@ -57,13 +57,17 @@ export function findPath(
         ({database, paths: stored}) => database?.method === 'dump' && stored?.some((part) => paths.includes(part)),
       )
       if (dumped !== undefined) {
-        return fail('not-found', `${shortBackupId(backup.id)} has a dump instead of the files of ${dumped.name}`, {
-          hint: `To load the dump, restore ${service.name} with --in-place and without --path. To get the dump as a file: --path ${dumped.paths?.[0]}`,
-        })
+        return fail(
+          'not-found',
+          `${shortBackupId(backup.id)} has a dump instead of the files of ${dumped.name}, which is a database`,
+          {
+            hint: `To load the dump, restore ${service.name} with --in-place and without --path. To get the dump as a file: --path ${dumped.paths?.[0]}`,
+          },
+        )
       }
 
       const base =
-        isExact || service.paths.length === 0 ? '' : `A relative path starts in ${service.paths.join(' or ')}. `
+        isExact || service.paths.length === 0 ? '' : `Relative paths are resolved from ${service.paths.join(' or ')}. `
       return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
         hint: `${base}For a deleted file, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
       })

@@ -136,10 +136,10 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
   const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
-  if (from !== undefined) doubts.push(`${id} is from ${from}`)
+  if (from !== undefined) doubts.push(`backup ${id} is from ${from}`)
   if (state === 'unknown' && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
-  if (wasRejected) doubts.push(`${id} was incomplete when it was made`)
+  if (wasRejected) doubts.push(`backup ${id} was incomplete when it was made`)
   if (isInFuture(time, now))
     doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
   return doubts

@@ -272,7 +272,7 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
   const summaries = {
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
-    stale: `${place} has only an old copy`,
+    stale: `${place} has only an old copy of the backup`,
     unknown: `the state and age of its copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')

@@ -66,7 +66,7 @@ export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
     condition: 'unread',
-    reason: `${receipt.id} has not been verified yet`,
+    reason: `backup ${receipt.id} has not been verified yet`,
     needsRead: true,
     readAt: 0,
   }
@@ -99,7 +99,7 @@ export function assess({observations, receipt}: Replica): Assessment {
   const {readAt} = data
   if (missing) return {condition: 'missing', reason: `${receipt.id} is gone`, needsRead: false, readAt, cause: missing}
   if (!receipt.wasRejected || data.condition === 'damaged') return data
-  return {...data, condition: 'rejected', reason: `${receipt.id} was incomplete when it was made`}
+  return {...data, condition: 'rejected', reason: `backup ${receipt.id} was incomplete when it was made`}
 }
 
 /**
@@ -128,7 +128,7 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
   }
 
   if (!isRewritten || before.condition === 'unread') return before
-  const reason = `${receipt.id} has changed since it was verified`
+  const reason = `backup ${receipt.id} has changed since it was verified`
   return {condition: 'changed', reason, needsRead: true, readAt, cause: listed}
 }
 
@@ -151,8 +151,8 @@ function damaged(damage: NonNullable<Of<'listed'>['damage']>, cause: Observation
 function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readonly message: string} | undefined {
   const {id} = receipt
   if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum)
-    return {message: `${id} was replaced by another backup`}
+    return {message: `${id} was replaced by another backup with the same ID`}
   return sizeBytes === receipt.sizeBytes
     ? undefined
-    : {message: `${id} has ${sizeBytes} bytes instead of ${receipt.sizeBytes}`}
+    : {message: `backup ${id} has ${sizeBytes} bytes instead of ${receipt.sizeBytes}`}
 }

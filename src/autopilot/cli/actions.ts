@@ -156,7 +156,7 @@ function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly st
       const options = findings.map((option) => [option.id, `${option.id} (${option.severity})`] as const)
       const released = `\nwould release ${counted(holds.length, 'held backup')}, which the retention policy may then delete`
       return ok({
-        text: `would acknowledge ${id}: ${message}${holds.length === 0 ? '' : released}`,
+        text: `would acknowledge finding ${id}: ${message}${holds.length === 0 ? '' : released}`,
         warnings: holds.length === 0 ? [] : [RELEASE_WARNING],
         command: command('ack', id),
         fields: [{name: 'finding', label: 'Finding', value: id, options}],

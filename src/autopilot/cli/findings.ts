@@ -106,8 +106,8 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
   const address = backup.repository ?? backup.root
   if (!isImmutable || address === undefined || /^(?:rest|s3):/.test(address)) return []
   const cause = address.startsWith('/')
-    ? 'root on this machine can delete everything in a folder'
-    : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested'
+    ? 'root on this machine can delete everything in a folder, including backups'
+    : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested for immutability'
   return [
     `${name} cannot be proven immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,
   ]

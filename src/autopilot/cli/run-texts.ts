@@ -115,7 +115,7 @@ export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, u
     )
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
   const ready = updates.filter((update) => isInstallable(update))
-  if (ready.length > 0) lines.push(`the last check found ${updatesText(ready)}`)
+  if (ready.length > 0) lines.push(`the last update check found ${updatesText(ready)}`)
   return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
 }
 

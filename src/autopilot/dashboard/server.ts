@@ -115,7 +115,7 @@ function asFailure({code, message}: NodeJS.ErrnoException, address: string): Fai
   if (code === 'EACCES')
     return failure('permission', `${cannot}: permission denied`, {hint: 'Choose a port above 1023 with --listen'})
   if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND')
-    return failure('usage', `${cannot}: this machine does not have this address`, {
+    return failure('usage', `${cannot}: this machine does not have this address on any network interface`, {
       hint: 'Choose another address with --listen',
     })
   return failure('unexpected', `${cannot}: ${message}`)

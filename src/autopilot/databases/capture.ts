@@ -172,7 +172,7 @@ function captureDuringInterruption(
     if (copied.isErr()) {
       await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
       const problem = {
-        problem: `cannot copy the database during a ${interruption.consistency} of its server: ${copied.error.message}`,
+        problem: `cannot copy the database while its server is ${interruption.consistency === 'pause' ? 'paused' : 'stopped'}: ${copied.error.message}`,
         remedy: 'Check the free space in /var/tmp',
       }
       return ok(reachable.map((outcome) => ({...outcome, problem})))

@@ -163,7 +163,9 @@ export function withScratchContainer<T>(
     await removeScratchContainer(key, host)
     const running = host.programs.start(program)
     if (!(await watchOutput(running, 'ready').hasPrinted))
-      return err(failureOfProgram(program, await running.ended) ?? failure('task-failed', `${image} has no shell`))
+      return err(
+        failureOfProgram(program, await running.ended) ?? failure('task-failed', `the image ${image} has no shell`),
+      )
     async function remove(): Promise<void> {
       running.process.stdin.end()
       await removeScratchContainer(key, host.uninterruptible())

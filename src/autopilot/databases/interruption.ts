@@ -85,7 +85,12 @@ ${resume} >/dev/null`
     if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
     if (failed !== undefined) onNotResumed(failed)
     if (result.isErr() || output.text().includes('held')) return result
-    return err(failure('task-failed', `the database was running again before its files were copied`))
+    return err(
+      failure(
+        'task-failed',
+        `the database was running again before its files were copied, so the copy may be inconsistent`,
+      ),
+    )
   }
 
   return new ResultAsync(run())

@@ -113,7 +113,10 @@ function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key
 export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<string> {
   return safeTry(async function* () {
     if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
-      return fail('not-supported', 'without a container, only root can isolate a temporary database server')
+      return fail(
+        'not-supported',
+        'without a container, only root can isolate a temporary database server from the network',
+      )
     const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
     const loaded = host
       .run(CHANGE_OWNER, {args: [NOBODY, directory]})

@@ -118,7 +118,7 @@ export class SharedFolder {
     try {
       const stats = fs.fstatSync(descriptor)
       this.#requireFile(name, stats)
-      if (stats.size > maxBytes) throw new UnexpectedEntry(`${this.pathOf(name)} is too large`)
+      if (stats.size > maxBytes) throw new UnexpectedEntry(`${this.pathOf(name)} is too large to read`)
       const content = Buffer.alloc(stats.size)
       return content.subarray(0, fs.readSync(descriptor, content, 0, stats.size, 0)).toString()
     } finally {
@@ -287,7 +287,7 @@ export async function* chunksOf(file: FileHandle, name: string, options: ReadOpt
     const chunk = memory?.subarray((offset - start) % memory.length).subarray(0, length) ?? Buffer.allocUnsafe(length)
     for (let filled = 0; filled < chunk.length;) {
       const {bytesRead} = await file.read(chunk, filled, chunk.length - filled, offset + filled)
-      if (bytesRead === 0) throw new UnexpectedEntry(`${name} is shorter than expected`)
+      if (bytesRead === 0) throw new UnexpectedEntry(`the file ${name} is shorter than expected`)
       filled += bytesRead
     }
 

@@ -26,7 +26,7 @@ export function checkFile(value: unknown): Finding[] {
     .filter((key) => key in file)
     .map((key): Finding => ({
       path: ['global', key],
-      message: `is also set at the top level`,
+      message: `is also set at the top level of the config file`,
       remedy: 'keep only one of the two keys',
     }))
   return [
@@ -72,7 +72,7 @@ function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[
           {
             path: [...at, 'services', index, 'update'],
             message: `conflicts with the service ${String(first?.['name'])}, which also updates VMID ${String(vmid)}`,
-            remedy: 'remove update from one of the two services',
+            remedy: 'remove "update" from one of the two services',
           },
         ]
   })
@@ -118,7 +118,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
       message: isMissing ? 'is missing' : 'cannot be used with command',
       remedy: isMissing
         ? 'add a command that exits with 0 when the service is healthy'
-        : 'keep either command or script',
+        : 'keep either "command" or "script"',
     })
   }
 
@@ -181,7 +181,7 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
     findings.push({
       path: [...at, 'path'],
       message: 'is missing',
-      remedy: `add the path of the database files${hasDump ? ', or set server' : ''}`,
+      remedy: `add the path of the database files${hasDump ? ', or set "server"' : ''}`,
     })
   if ((engine === 'mongodb' || engine === 'other') && !('consistency' in service))
     findings.push({
@@ -204,7 +204,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
   if (fieldsOf(service['update'])['strategy'] === 'compose') {
     findings.push({
       path: [...at, 'update', 'strategy'],
-      message: 'compose cannot update a container that was started with docker run',
+      message: 'the strategy compose cannot update a container that was started with docker run',
       remedy: 'move the container to a Compose project, or use strategy: unraid or script',
     })
   }
@@ -241,7 +241,7 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
     // its real type. So check its required settings here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
-      : [{path: [...at, name], message: 'is missing', remedy: `add ${name} to the channel`}]
+      : [{path: [...at, name], message: 'is missing', remedy: `add ${name} to the notification channel`}]
   })
 }
 

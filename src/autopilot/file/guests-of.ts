@@ -39,7 +39,7 @@ export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<R
   return except
     .map(String)
     .filter((text) => !/[=~]/.test(text) && !isUsed(text))
-    .map((text) => `the setting except lists ${text}, but no guest has that name or VMID`)
+    .map((text) => `the "except" setting lists ${text}, but no guest has that name or VMID`)
 }
 
 /**

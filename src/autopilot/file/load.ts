@@ -162,7 +162,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     })),
     ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
       message,
-      remedy: 'correct depends_on in the service',
+      remedy: 'correct the depends_on setting of the service',
     })),
     ...(areAll ? copyProblems(settings) : []).map((message) => ({
       message,
@@ -195,7 +195,7 @@ function copyProblems({copies, services, skipped}: AutopilotSettings): string[] 
     return (destination.services ?? []).flatMap((name) => {
       const service = services.find((other) => other.name === name)
       if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
-        return [`the destination ${destination.name} lists ${name}, which is not a service`]
+        return [`the destination ${destination.name} lists ${name}, which is not a service in the config file`]
       const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
       return isPossible
         ? []

@@ -28,7 +28,7 @@ export function adoptDestination(autopilot: Autopilot, name: string | undefined)
     if (adoptable.length === 0) {
       return fail(
         'not-supported',
-        `${name ?? 'the primary destination'} has no folder or repository to adopt for backups`,
+        `${name ?? 'the primary destination'} has no folder or repository to set up for backups`,
         {
           hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
         },

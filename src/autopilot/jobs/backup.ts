@@ -276,7 +276,7 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
  * newest backup.
  */
 function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Failure {
-  const whose = service === name ? 'its restore' : `the restore of ${service}, which has the same files,`
+  const whose = service === name ? 'its restore' : `the restore of ${service}, which uses the same files,`
   return failure('refused', `${name} was not backed up, because ${whose} was not completed`, {
     hint: `To complete it: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
     details: {reason: 'restore-open', run},

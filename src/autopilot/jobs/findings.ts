@@ -192,7 +192,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
       kind: 'history-deleted',
       subject: '',
       severity: 'problem',
-      message: `someone else deleted ${count}${where} that the retention policy keeps`,
+      message: `someone else deleted ${count}${where} that the retention policy should have kept`,
       nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
     })
   }
@@ -303,7 +303,7 @@ function expireHolds(autopilot: Autopilot): void {
     else if (isReminderDue(finding, now)) {
       catalog.saveFinding({...finding, remindedAt: now})
       const held = counted(finding.holds?.length ?? 0, 'held backup')
-      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}, and can then be deleted: ${finding.message}`
+      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}, and can then be deleted. Reason for keeping: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
       autopilot.part(Outbox).queue({...reminder, title: 'held backup expires soon', severity: 'warning'})
     }

@@ -201,7 +201,7 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
   const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
   if (space?.missingBytes === undefined) return undefined
   const noun = destination === PRIMARY ? 'backups' : 'copies'
-  const sizes = `the retention policy needs about ${formatSize(neededBytes)}, and ${formatSize(space.availableBytes)} are available`
+  const sizes = `the retention policy needs about ${formatSize(neededBytes)}, but only ${formatSize(space.availableBytes)} are available`
   const remedy = `Keep fewer ${noun} or use a larger disk`
   return {
     kind: 'low-space',
@@ -223,7 +223,7 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
     if (nowBytes === undefined || fullBytes === undefined)
       return `${destination}: to see how much verification will download per month: homelab autopilot estimate`
     const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
-    const sizes = `about ${formatSize(nowBytes)} per month, and ${formatSize(fullBytes)} with all retained backups`
+    const sizes = `about ${formatSize(nowBytes)} per month, and ${formatSize(fullBytes)} once the retention policy keeps its full number of backups`
     return `${destination}: verification downloads ${sizes}${without}. To download less, change the read_back setting`
   })
 }

@@ -18,7 +18,7 @@ const DAILY_MS = 22 * 3_600_000
  * cannot be completed.
  */
 const PROOF_MS = 3 * DAY_MS
-const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder')
+const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder, including backups')
 const NEXT_STEP =
   'Make the server refuse deletion, or replace immutable: true with prune: false. To test it again: homelab autopilot status'
 

@@ -189,10 +189,10 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
 function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
   if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
   const noun = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
-  const warnings = pruned.isErr() ? [`old ${noun} were kept: ${pruned.error.message}`] : []
+  const warnings = pruned.isErr() ? [`old ${noun} could not be deleted: ${pruned.error.message}`] : []
   const drafts = warnings.map((message): FindingDraft => {
     const nextStep =
-      'The destination fills up until old backups can be deleted again. Check its permissions and free space'
+      'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
     return {kind: 'prune-failed', subject: '', severity: 'notice', message, nextStep}
   })
   reportFindings(autopilot, scopeOf(target, ['prune-failed']), drafts)

@@ -118,7 +118,7 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     return removed === undefined
       ? ok(found)
       : fail('not-found', `the copy ${removed} of this run is no longer configured in ${settings.file}`, {
-          hint: 'Add the copy to the config file again, or start a new run',
+          hint: 'Add the copy destination to the config file again, or start a new run',
         })
   }
 

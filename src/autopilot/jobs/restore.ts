@@ -212,7 +212,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     for (const {name} of servicesSharingFiles(service, settings.services)) {
       const [run] = state.runs(1, busy.get(name) ?? '')
       if (run?.kind === 'backup' || run?.kind === 'restore') {
-        return fail('locked', `a ${run.kind} of ${name}, which has the same files, is in progress`, {
+        return fail('locked', `a ${run.kind} of ${name}, which uses the same files, is in progress`, {
           hint: `To see that run: homelab autopilot runs ${run.id}`,
         })
       }

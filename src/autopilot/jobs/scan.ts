@@ -91,7 +91,7 @@ export function scanTarget(
     if (cutoff !== undefined && !isOutOfReach(target, cutoff))
       return fail(
         'refused',
-        `an intruder could have changed this destination; if it was offline, add --trust ${target.destination.name}`,
+        `an intruder could have changed this destination; if it was offline during the break-in, add --trust ${target.destination.name}`,
       )
     const destination = yield* drivers.destination(target)
     const all = yield* destination.list({known, withOthers, ...defined({batch: batched && batch, cutoff})})

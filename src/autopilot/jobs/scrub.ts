@@ -210,7 +210,7 @@ export function verifyTarget(
       const isGone = 'condition' in backup && backup.condition === 'missing'
       const damage = isGone ? backup.reason : yield* readReplica(autopilot, target, destination, backup, 'full')
       if (damage !== undefined) problems.push(damage)
-      else if ('isUnsigned' in backup) problems.push(`${backup.id} can be read, but ${UNSIGNED}`)
+      else if ('isUnsigned' in backup) problems.push(`backup ${backup.id} can be read, but ${UNSIGNED}`)
     }
 
     if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})

@@ -97,7 +97,7 @@ export function nextUpgradeStep(
   if (phase === 'restart' && requested) return ok({waitFor: `${node} to restart`})
   if (cluster.isErr()) return ok({waitFor: 'the cluster to answer', problem: cluster.error})
   const {activity} = view
-  if (activity === undefined) return ok({waitFor: `the services of ${node} to answer`})
+  if (activity === undefined) return ok({waitFor: `the Proxmox VE services of ${node} to answer`})
   if (phase === 'check' && progress.updates?.length === 0 && !system.value.needsRestart) return ok({act: 'finish'})
   const risk = quorumRisk(node, cluster.value, rules)
   if (risk !== undefined) return err(risk)
@@ -161,7 +161,7 @@ function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, 
   const {members, quorate} = cluster.value
   if (!members.some((member) => member.node === node && member.online)) return {waitFor: `${node} to join the cluster`}
   if (!quorate) return {waitFor: 'the cluster to have quorum'}
-  if (activity === undefined) return {waitFor: `the services of ${node} to start`}
+  if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
   const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
   return missing.length > 0 ? {waitFor: `storages of ${node}: ${missing.join(', ')}`} : {act: 'return'}
 }

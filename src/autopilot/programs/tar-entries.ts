@@ -136,7 +136,8 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
     for await (const part of reader.take(BLOCK)) rest += Buffer.from(part).toString('latin1')
     const lines = rest.split('\n')
     rest = lines.pop()!
-    if (lines.length === 0 || numbers.length > 2 * MAX_EXTENTS) throw new Error('a sparse file has too many holes')
+    if (lines.length === 0 || numbers.length > 2 * MAX_EXTENTS)
+      throw new Error('a sparse file has too many holes to be read from the archive')
     numbers.push(...lines.map((line) => integer(line)))
   }
 

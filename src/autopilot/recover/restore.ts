@@ -127,7 +127,7 @@ function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
     const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
     if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
-    const message = `it shares files with ${work.service.name}, whose older backup was restored last`
+    const message = `it shares files with ${work.service.name}, whose older backup was restored last and overwrote them`
     return {subject: name, message, hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`}
   })
 }

@@ -59,7 +59,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
   const needed = `a restore test of ${formatSize(sizeBytes)} needs twice that size`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
-    hint: 'Free some space there. A test can also use the backup folder, if no other user or machine can write to it',
+    hint: 'Free some space there. A restore test can also use the backup folder, if no other user or machine can write to it',
   })
 }
 

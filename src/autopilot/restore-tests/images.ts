@@ -24,7 +24,8 @@ export function imageFor(
   const daemon = {host: undefined, programs}
   return safeTry(async function* () {
     const image = container === undefined ? config['image'] : yield* obtainImage(container.image, undefined, programs)
-    if (typeof image !== 'string' || image.startsWith('-')) return fail('not-found', `${name} has no image`)
+    if (typeof image !== 'string' || image.startsWith('-'))
+      return fail('not-found', `the Compose service ${name} has no image`)
     if ((yield* findImage([image], undefined, programs)) === undefined)
       yield* docker(['pull', '--quiet', image], daemon)
     const [found] = yield* inspect('image', [image], imageSchema, daemon)

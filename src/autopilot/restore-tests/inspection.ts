@@ -46,7 +46,7 @@ export function isolationBreach(
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )
-    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source}`
+    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source} from outside the test`
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',
@@ -55,7 +55,7 @@ export function isolationBreach(
       !listOf(host['SecurityOpt']).every((option) => isRestriction(option)) && 'SecurityOpt',
       fieldsOf(host['LogConfig'])['Type'] !== 'json-file' && 'LogConfig',
     ].find(Boolean)
-    if (field) return `${Name.slice(1)} would not be isolated (${field})`
+    if (field) return `${Name.slice(1)} would not be isolated because of its Docker setting ${field}`
   }
 
   return undefined

@@ -78,7 +78,7 @@ export function extraCapabilities({config}: Pick<TestService, 'config'>): string
 
 /** Returns why a service cannot run in isolation, or undefined if it can. */
 export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
-  if (config['network_mode'] === 'host') return `${name} uses the network of its host`
+  if (config['network_mode'] === 'host') return `${name} uses the network of its host, so it cannot be isolated`
   const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
   return key === undefined ? undefined : `${name} needs access to its host (${key})`
 }
@@ -104,7 +104,7 @@ export function isolatedProject(project: string, services: readonly TestService[
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
   if (owner === undefined)
-    return 'the test needs a container that starts first and keeps running, and the project has none'
+    return 'the restore test needs a container that starts first and keeps running, and the project has none'
 
   const hosts = [...new Set(services.flatMap((service) => hostNamesOf(service)))].map((name) => `${name}:127.0.0.1`)
   const isolated = services.map((service): [string, Fields] => {
@@ -192,7 +192,7 @@ function portConflict(services: readonly TestService[]): string | undefined {
     for (const port of new Set([...(isWorker ? [] : service.exposed), ...published])) {
       const other = users.get(port)
       if (other !== undefined)
-        return `${other} and ${service.name} both use port ${port}, and all containers of a test share one network`
+        return `${other} and ${service.name} both use port ${port}, and all containers of a restore test share one network`
       users.set(port, service.name)
     }
   }

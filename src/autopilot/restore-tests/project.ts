@@ -110,16 +110,20 @@ export function tryProject(
     // If a container was denied a Linux capability that it requests, it may have failed for that reason. Do not blame
     // the backup then.
     const withheld = extraCapabilities(deprived).join(', ')
-    return ok({notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld}`})
+    return ok({
+      notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld} (Linux capabilities)`,
+    })
   })
 }
 
 function obstacleOf(service: RecordedService): string | undefined {
   const {files, mounts, name} = service
   const system = mounts.find(({source}) => isSystemPath(source) && !TIME_ZONE_FILES.includes(source))
-  if (system !== undefined) return `${name} uses ${system.source} of its host`
+  if (system !== undefined) return `${name} uses ${system.source} of its host, which a restore test cannot provide`
   const unknown = files.find(({content}) => content === undefined)
-  return unknown === undefined ? whyNotIsolated(service) : `${name} gets ${unknown.destination} from its host`
+  return unknown === undefined
+    ? whyNotIsolated(service)
+    : `${name} gets ${unknown.destination} from its host, not from the backup`
 }
 
 /** Creates the containers, and starts them only if Docker confirms that they are isolated. */

@@ -149,7 +149,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
       const {phases, seconds} = stopwatch
       const {targetMs = Infinity} = settings.restoreTests
       if (seconds * 1000 > targetMs) {
-        const took = `${formatDuration(seconds)} instead of ${formatDuration(targetMs / 1000)}`
+        const took = `${formatDuration(seconds)} instead of at most ${formatDuration(targetMs / 1000)}`
         return fail('check-failed', `${name} works, but its restore took ${took}`, {details: {phases}})
       }
 

@@ -21,7 +21,7 @@ export const pluginGuest: ServiceKind = {
       'Name or address of the host on which the guest of a hypervisor plugin runs. `status --lost` uses it to show what is lost with that host. Default: this machine.',
     ),
   },
-  withoutFiles: 'pass the setting to the plugin under options',
+  withoutFiles: 'pass the setting to the plugin under "options"',
   read: ({guest, name, runs_on: runsOn}) => ({
     guest: String(guest ?? name),
     ...defined({runsOn: runsOn as string | undefined}),

@@ -30,7 +30,7 @@ export const plugin: ServiceKind = {
     pre,
     volatile,
   },
-  withoutFiles: 'pass the setting to the plugin under options',
+  withoutFiles: 'pass the setting to the plugin under "options"',
   power: (action, service: PluginService, {programs}) => run(service, {action}, programs),
   ...fromFiles({
     // A plugin service has no paths in advance, because the plugin writes its files only during the backup.

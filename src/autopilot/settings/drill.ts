@@ -56,7 +56,7 @@ export function drillProblems(
         .filter((service) => !stored.has(service) && (areAll || services.some((other) => other.name === service)))
         .map((service) => ({
           path: [index, 'steps', at],
-          message: `${service} is not a service with backups`,
+          message: `${service} is not a service with backups enabled`,
           remedy: 'correct the service name, or enable backups for the service',
         })),
     ),

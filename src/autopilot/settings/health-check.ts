@@ -61,7 +61,7 @@ export function dependencyProblems(services: readonly Dependent[], areAll = true
   return services.flatMap(({dependsOn, name}) => [
     ...dependsOn
       .filter((dependency) => areAll && !known.has(dependency))
-      .map((dependency) => `${name} depends on ${dependency}, which is not a service`),
+      .map((dependency) => `${name} depends on ${dependency}, which is not a service in the config file`),
     ...(needs(name, name) ? [`${name} depends on itself`] : []),
   ])
 }

@@ -144,9 +144,13 @@ function databasesOf(sources: Sources, previous: readonly Component[]): Async<Da
       ({path}) => path !== undefined && !selection.paths.some((root) => isWithin(path, root)),
     )
     if (outside !== undefined) {
-      return fail('config-invalid', `cannot back up ${name}: the database ${outside.path} is not among its files`, {
-        hint: `Correct the path of the database in the databases setting. The backup contains: ${selection.paths.join(', ')}`,
-      })
+      return fail(
+        'config-invalid',
+        `cannot back up ${name}: the database ${outside.path} is not among its files to back up`,
+        {
+          hint: `Correct the path of the database in the databases setting. The backup contains: ${selection.paths.join(', ')}`,
+        },
+      )
     }
 
     const found = yield* findDatabases({...selection, host, declared, knownFiles, sqliteName: sqlite}, programs)

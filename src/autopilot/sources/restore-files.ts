@@ -165,7 +165,9 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
     if (isNamed || (from === undefined && state !== 'unknown')) return ok()
     return fail(
       'refused',
-      from === undefined ? `${id} ${UNSIGNED}` : `${service.name} has only backups that came from ${from}`,
+      from === undefined
+        ? `${id} ${UNSIGNED}`
+        : `${service.name} has only backups that came from ${from}, so they may hold the wrong data`,
       {
         hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
       },
@@ -180,7 +182,11 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
 function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
   const hint = 'Restore it to another folder with --to DIR'
   if (isWithin(chosen, METADATA_FOLDER))
-    return fail('refused', `cannot restore ${chosen} in place: it exists only in the backup`, {hint})
+    return fail(
+      'refused',
+      `cannot restore ${chosen} in place: it exists only in the backup, and has no original location`,
+      {hint},
+    )
   const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
   return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }

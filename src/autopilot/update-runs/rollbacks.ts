@@ -96,7 +96,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok({backup, summary: restored.value})
-      : fail('check-failed', `the service does not work with the data from before the update either: ${problem}`, {
+      : fail('check-failed', `the service still fails after its data from before the update was restored: ${problem}`, {
           hint: restored.value,
         })
   }

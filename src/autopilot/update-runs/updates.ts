@@ -87,7 +87,11 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
 
     if (lacksUpdateCheck(update))
       return ok([
-        {name: HELPER_COMMAND, state: 'not checked', reason: 'the script cannot list updates without installing them'},
+        {
+          name: HELPER_COMMAND,
+          state: 'not checked',
+          reason: 'the update script cannot list updates without installing them',
+        },
       ])
 
     const updater = await this.autopilot.part(Updaters).of(service)

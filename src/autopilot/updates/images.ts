@@ -204,7 +204,8 @@ export class ImageUpdates implements Updater {
     const {services} = project.value
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
     if (kept.isErr()) return err(kept.error)
-    if (kept.value.size === 0) return err(failure('not-found', `the images from before run ${run} no longer exist`))
+    if (kept.value.size === 0)
+      return err(failure('not-found', `the Docker images from before run ${run} no longer exist`))
     const images = services.flatMap(({image, name}): [string, string][] => {
       const id = kept.value.get(this.#mark(name, run))
       return image === undefined || id === undefined ? [] : [[image, id]]
@@ -221,7 +222,7 @@ export class ImageUpdates implements Updater {
       ? ok(undefined)
       : err(
           failure('task-failed', `${other.service} is not running its previous image after the rollback`, {
-            hint: 'Check whether the Compose file names an image by its digest',
+            hint: 'Check whether the Compose file pins an image by its digest, which prevents a rollback',
           }),
         )
   }
@@ -397,6 +398,6 @@ function uncheckedImages(
     if (image === undefined) return unchecked('the image is built locally or never pulled')
     if (local.includes(image)) return unchecked('the image did not come from a registry and cannot be pulled')
     if (image.includes('@')) return unchecked('the image is pinned by digest')
-    return isActive(service, containers) ? [] : unchecked(`the profile of ${name} is not active`)
+    return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)
   })
 }

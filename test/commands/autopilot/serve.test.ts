@@ -257,7 +257,8 @@ describe('autopilot serve', () => {
     const conflict = await refused(taken)
     other.close()
     expect(conflict).to.deep.equal([6, 'conflict', `cannot listen on ${taken}: the port is in use`])
-    const elsewhere = 'cannot listen on 192.0.2.1:8417: this machine does not have this address'
+    const elsewhere =
+      'cannot listen on 192.0.2.1:8417: this machine does not have this address on any network interface'
     expect(await refused('192.0.2.1:8417')).to.deep.equal([2, 'usage', elsewhere])
     for (const invalid of ['8417', '127.0.0.1:65536'])
       expect((await refused(invalid))[2]).to.equal(`--listen: invalid value "${invalid}"`)

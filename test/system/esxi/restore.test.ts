@@ -122,7 +122,9 @@ describe('restores of ESXi VMs', () => {
     await lab.start('backup restore web --in-place --yes')
     lab.proxy.intercept = undefined
     lab.proxy.sdk.conditions = {failing: {RegisterVM_Task: 'FileFault'}}
-    expect(await lab.fails('backup restore web --in-place --yes', 7)).to.contain('The original is no longer registered')
+    expect(await lab.fails('backup restore web --in-place --yes', 7)).to.contain(
+      'The original VM is no longer registered',
+    )
   })
 
   it('a restore test does not start a VM whose devices the host does not report', async () => {

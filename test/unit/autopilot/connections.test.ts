@@ -25,7 +25,7 @@ describe('connections from a restored guest to the outside', () => {
       'scsi1 is /dev/sdb, which is not a volume of this guest',
     ])
     expect(container({mp0: '/srv/films,mp=/films', 'lxc.mount': 'a\nb'})).to.deep.equal([
-      ...['mp0 is /srv/films, which is not a volume of this guest', 'lxc.mount connects it to its node (a)'],
+      ...['mp0 is /srv/films, which is not a volume of this guest', 'lxc.mount connects the guest to its node (a)'],
     ])
   })
 

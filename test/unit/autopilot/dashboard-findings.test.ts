@@ -155,7 +155,7 @@ describe('findings in the dashboard', () => {
   it('the service page shows an old held backup without expanding the list', async () => {
     autopilot.catalog.saveFinding(NOTICE)
     const [visible = ''] = (await get('/services/db')).split('<details>')
-    expect(visible).to.contain('kept for finding <a href="#finding-aaa111">').and.contain('31 Jan 2026, 04:00')
+    expect(visible).to.contain('kept because of finding <a href="#finding-aaa111">').and.contain('31 Jan 2026, 04:00')
     expect(visible).to.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
     expect(visible).not.to.contain(`backup-${BACKUPS - 1}`)
   })

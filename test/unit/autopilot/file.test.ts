@@ -54,7 +54,7 @@ describe('the autopilot config file', () => {
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
-      '1:10 global.backup: is also set at the top level (keep only one of the two keys)',
+      '1:10 global.backup: is also set at the top level of the config file (keep only one of the two keys)',
     ])
   })
 
@@ -119,7 +119,7 @@ describe('the autopilot config file', () => {
     expect((failed.details!['problems'] as Problem[]).map(({message}) => message)).to.deep.equal([
       'there are two destinations named usb',
       'there are two destinations named backup',
-      'the destination backup lists photo, which is not a service',
+      'the destination backup lists photo, which is not a service in the config file',
       'the destination nas lists docs, but a Proxmox storage can only hold guest backups',
       'the destination friend has no root, repository or storage',
     ])
@@ -127,7 +127,7 @@ describe('the autopilot config file', () => {
     await load('guests: all\nbackup: {copies: [{name: usb, root: /a, services: [db]}]}')
     const file = path.join(folder, 'homelab-autopilot.yaml')
     const {warnings} = (await loadAutopilot(environment(), {file, ...OPTIONS, guests: []}))._unsafeUnwrap()
-    expect(warnings).to.include('the destination usb lists db, which is not a service')
+    expect(warnings).to.include('the destination usb lists db, which is not a service in the config file')
   })
 
   it('monitors the cluster if one of its guests is a service', async () => {
@@ -186,12 +186,12 @@ services:
       '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker, unraid or plugin)',
       '3:67 services[0].health_checks[1].url: is not valid (use e.g. https://cloud.lan)',
       '3:84 services[0].health_checks[2].command: is missing (add a command that exits with 0 when the service is healthy)',
-      '4:69 services[1].health_checks[0].script: cannot be used with command (keep either command or script)',
+      '4:69 services[1].health_checks[0].script: cannot be used with command (keep either "command" or "script")',
     ])
     const services = 'services: [{name: a, type: vm, depends_on: b}, {name: b, type: vm, depends_on: [a, c]}]'
     const {details} = (await load(services))._unsafeUnwrapErr()
     expect((details!['problems'] as Problem[]).map(({message}) => message)).to.deep.equal([
-      ...['a depends on itself', 'b depends on c, which is not a service', 'b depends on itself'],
+      ...['a depends on itself', 'b depends on c, which is not a service in the config file', 'b depends on itself'],
     ])
   })
 
@@ -208,7 +208,7 @@ services:
       '4:5 drills[1].name: is already used by another drill (rename one of the drills)',
       ...['two', 'none'].map(
         (name) =>
-          `7:9 drills[1].steps[1]: ${name} is not a service with backups (correct the service name, or enable backups for the service)`,
+          `7:9 drills[1].steps[1]: ${name} is not a service with backups enabled (correct the service name, or enable backups for the service)`,
       ),
     ]
     expect(await problems(drills, services)).to.deep.equal(found)
@@ -231,7 +231,7 @@ services:
   - {name: b, type: vm, vmid: 200}
   - {name: c, type: vm, vmid: 200, ${update}}`
     expect(await problems(text)).to.deep.equal([
-      '4:36 services[2].update: conflicts with the service a, which also updates VMID 200 (remove update from one of the two services)',
+      '4:36 services[2].update: conflicts with the service a, which also updates VMID 200 (remove "update" from one of the two services)',
     ])
   })
 
@@ -258,7 +258,7 @@ services:
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
       '1:50 services[0].project: cannot be used with container (keep only one of the two keys)',
-      '1:71 services[0].update.strategy: compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
+      '1:71 services[0].update.strategy: the strategy compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })
 
@@ -309,7 +309,7 @@ services:
   - {name: c, type: plugin, plugin: ../c}`
     expect(await problems(wrong)).to.deep.equal([
       '2:5 services[0].plugin: is missing (add the name of a program in plugins.d)',
-      '2:29 services[0].backup_paths: cannot be used with type: plugin (pass the setting to the plugin under options)',
+      '2:29 services[0].backup_paths: cannot be used with type: plugin (pass the setting to the plugin under "options")',
       '3:25 services[1].options: cannot be used with type: vm (remove it, or use type: plugin or type: plugin-guest)',
       '3:38 services[1].update.plugin: is missing (add the name of a program in plugins.d)',
       '3:82 services[1].health_checks[0].plugin: is missing (add the name of a program in plugins.d)',

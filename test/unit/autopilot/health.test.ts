@@ -152,7 +152,11 @@ describe('checks', () => {
     const services = {web: ['db', 'cache'], db: ['disk'], disk: ['db'], mail: ['dns'], cache: []}
     const list = Object.entries(services).map(([name, dependsOn]) => ({name, dependsOn}))
     expect(dependencyProblems(list)).to.deep.equal([
-      ...['db depends on itself', 'disk depends on itself', 'mail depends on dns, which is not a service'],
+      ...[
+        'db depends on itself',
+        'disk depends on itself',
+        'mail depends on dns, which is not a service in the config file',
+      ],
     ])
   })
 })

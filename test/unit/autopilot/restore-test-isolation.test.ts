@@ -108,8 +108,12 @@ describe('isolation of restored containers', () => {
       return isolationBreach([{Id: '1', Name: '/web', HostConfig, Mounts: mounts}], new Set(['/restored/data']))
     }
     expect(breach({CapAdd: ['CAP_CHOWN']}, [{Type: 'bind', Source: '/restored/data'}])).to.equal(undefined)
-    expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal('web would mount /run/docker.sock')
-    expect(breach({}, [{Type: 'volume', Name: 'photos', Source: '/photos'}])).to.equal('web would mount /photos')
+    expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal(
+      'web would mount /run/docker.sock from outside the test',
+    )
+    expect(breach({}, [{Type: 'volume', Name: 'photos', Source: '/photos'}])).to.equal(
+      'web would mount /photos from outside the test',
+    )
     const hostile = {
       CapAdd: ['SYS_ADMIN'],
       Devices: [{}],

@@ -259,7 +259,7 @@ describe('restore tests', () => {
     expect(await test()).to.include({seconds: 33})
     restoreTests = {...restoreTests, targetMs: 33 * SECOND - 1}
     expect(await test()).to.include({kind: 'check-failed'})
-    expect(reported).to.deep.equal(['restore_test_failed: db works, but its restore took 33s instead of 32s'])
+    expect(reported).to.deep.equal(['restore_test_failed: db works, but its restore took 33s instead of at most 32s'])
   })
 
   it('a guest test can keep its guest, or delete it after a delay', async () => {

@@ -44,8 +44,8 @@ describe('the state of an Unraid server', () => {
 
   const faults: readonly (readonly [StateChanges, string])[] = [
     [{disks: {disk1: {status: 'DISK_DSBL', numErrors: '7'}}}, 'disk1 (BIG_D1) is disabled'],
-    [{disks: {parity: {status: 'DISK_NP_DSBL', id: ''}}}, 'parity (BIG_P1) is missing and disabled'],
-    [{disks: {disk2: {status: 'DISK_NP_DSBL', id: '', idSb: ''}}}, 'disk2 is missing and disabled'],
+    [{disks: {parity: {status: 'DISK_NP_DSBL', id: ''}}}, 'parity (BIG_P1) is missing and disabled in the array'],
+    [{disks: {disk2: {status: 'DISK_NP_DSBL', id: '', idSb: ''}}}, 'disk2 is missing and disabled in the array'],
     [{disks: {disk1: {numErrors: '2'}}}, 'disk1 (BIG_D1) has had 2 read or write errors'],
     [{disks: {cache: {fsStatus: 'Unmountable: wrong or no file system'}}}, 'cache (FAST_C1) cannot be mounted'],
     [{disks: {'ssd.b': {id: 'S\u001B[2J', status: 'DISK_WRONG'}}}, 'ssd.b (S?[2J) was replaced by an unexpected disk'],

@@ -37,7 +37,7 @@ function readCertificate(certFile: string, keyFile: string): Result<Certificate,
   return Result.fromThrowable(read, (error) =>
     failure('usage', `${cannot}: ${(error as Error).message}`, {hint}),
   )().andThen((pair) =>
-    pair === undefined ? fail('usage', `${cannot}: the key belongs to another certificate`, {hint}) : ok(pair),
+    pair === undefined ? fail('usage', `${cannot}: the private key belongs to another certificate`, {hint}) : ok(pair),
   )
 }
 

@@ -139,7 +139,7 @@ export abstract class AddServiceCommand extends AddCommand {
         })
       yield* await checkSeparate(service, await backupFolders(settings), autopilot)
       if (destination.folder !== undefined) yield* checkWritable(destination.folder)
-      return ok(`${folder} is readable, and its backups go to ${address}`)
+      return ok(`${folder} is readable, and its backups will go to ${address}`)
     })
   }
 }

@@ -78,7 +78,9 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
       ...(missing.length === 0
         ? []
         : [`lacks privileges on ${shortList(missing.map(({path}) => path))} for ${purposesOf(missing)}`]),
-      ...(hidden.length === 0 ? [] : [`cannot see ${shortList(hidden)}, which may have a new VMID`]),
+      ...(hidden.length === 0
+        ? []
+        : [`cannot see ${shortList(hidden)}, which may have a new VMID that the API token cannot access`]),
     ]
     const draft: FindingDraft = {
       kind: 'access-missing',

@@ -228,7 +228,7 @@ export abstract class InitCommand extends DiscoveryCommand {
     {configured, context, other}: ClusterMismatch,
     mayAsk: boolean,
   ): Promise<boolean> {
-    const problem = `${file} backs up ${configured}, not ${other}`
+    const problem = `the config file ${file} backs up ${configured}, not ${other}`
     const words = ['--replace', ...(context === undefined ? [] : ['--context', context])]
     if (mayAsk && this.prompt.possible) {
       this.note(problem)

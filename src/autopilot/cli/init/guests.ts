@@ -15,9 +15,9 @@ export async function reportGuests(
   if (local.length > 0) {
     const names = local.map(({name}) => name).join(', ')
     const lacksStorage = local.some((guest) => guest.storage !== undefined && guest.storage !== storage)
-    const reason = lacksStorage ? `, which cannot use ${storage},` : ','
+    const reason = lacksStorage ? `. Some of these guests cannot use the storage ${storage}` : ''
     await command.warning(
-      `backups of ${names} stay on the node of the guest${reason} and would be lost with that node. Use a NAS or Proxmox Backup Server instead`,
+      `backups of ${names} stay on the node of the guest, and would be lost with that node${reason}. Use a NAS or Proxmox Backup Server instead`,
     )
   }
 

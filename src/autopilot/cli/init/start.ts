@@ -171,7 +171,9 @@ async function install(setup: Setup): Promise<Proof> {
   // `autopilot install --start` exits with a nonzero code if systemd lingering is off, which means that the daemon
   // stops at logout. That command also prints the fix.
   const survivesLogout = exitCode === 0
-  const duration = survivesLogout ? 'even after you log out or reboot' : 'but only until you log out; see the warning'
+  const duration = survivesLogout
+    ? 'even after you log out or reboot'
+    : 'but only until you log out; see the warning above'
   const login = dashboardLogin(autopilot, runtime.uid)
   const dashboard = login.match(
     ({loginUrl}) => `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):\n${loginUrl}`,

@@ -8,7 +8,7 @@ const MAX_LISTED_FILES = 5
 const METHODS = dictionary<string>({
   copy: 'copied in a consistent state',
   dump: 'dumped',
-  files: 'not in use, so its files are copied',
+  files: 'not in use, so its files are copied directly',
   pause: 'copied while the database is paused',
   stop: 'copied while the database is stopped',
 })

@@ -79,7 +79,7 @@ export function readKit(file: string): Result<KitContent, Failure> {
 }
 
 function parseKit(content: string, file: string): Result<KitContent, Failure> {
-  const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit') =>
+  const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit to find typing errors') =>
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
   if (/^(?:backup:|## Start from nothing)/m.test(content))
     return invalid(
@@ -95,7 +95,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   if (parsed.success) {
     const {config, folder, repository} = parsed.data
     return (config ?? folder ?? repository) === undefined
-      ? invalid('the kit names no folder or repository')
+      ? invalid('the kit names no folder or repository with backups')
       : ok(parsed.data)
   }
 

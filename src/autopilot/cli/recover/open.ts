@@ -196,7 +196,7 @@ function readFrom(
     )
     const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
     const [target] = bundleTargets(settings)
-    if (target === undefined) return fail('not-found', 'the recovery kit names no destination')
+    if (target === undefined) return fail('not-found', 'the recovery kit names no destination to restore from')
     const stored = await readBundle(host, await host.open(settings), target, access.isEncrypted)
     yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
     return stored

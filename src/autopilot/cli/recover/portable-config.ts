@@ -181,6 +181,6 @@ function removeSecret({lacks}: PortableConfig, field: Field): void {
     lacks.push(`the setting ${title}`)
   } else if (withoutLogins !== JSON.stringify(value ?? '')) {
     field.replace(key, JSON.parse(withoutLogins))
-    lacks.push(`the login in the address of ${title}`)
-  } else if (SOURCE.test(key) && !isFreeForm) lacks.push(`the secret that ${title} refers to`)
+    lacks.push(`the user name and password in the URL of ${title}`)
+  } else if (SOURCE.test(key) && !isFreeForm) lacks.push(`the secret that the setting ${title} refers to`)
 }

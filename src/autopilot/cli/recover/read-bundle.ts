@@ -176,7 +176,8 @@ async function requireNoSigns({trust}: RecoveryHost, address: string, signs: str
 
 async function requireTrust({trust}: RecoveryHost, address: string): Promise<Result<void, Failure>> {
   const problem = `cannot verify the signature of the recovery bundle in ${address}`
-  const risk = 'Anyone with write access to the destination may have added commands to the config in the bundle'
+  const risk =
+    'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
   if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
   return fail('refused', problem, {
     hint: `${risk}. Use --kit FILE, and check its signing_key for typing errors. Without a recovery kit, run the command in a terminal to confirm`,

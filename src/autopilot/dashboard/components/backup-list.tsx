@@ -89,10 +89,10 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
  * marks a reference backup for detecting gradual data loss.
  */
 function Hold({holder}: {readonly holder: string}) {
-  if (holder === 'baseline') return <State tone="held">kept to detect gradual file loss</State>
+  if (holder === 'baseline') return <State tone="held">kept to detect gradual file loss by comparison</State>
   return (
     <State tone="held">
-      kept for finding <a href={`#finding-${holder}`}>{holder}</a>
+      kept because of finding <a href={`#finding-${holder}`}>{holder}</a>
     </State>
   )
 }

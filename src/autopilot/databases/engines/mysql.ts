@@ -68,7 +68,7 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
     const accounts = accountsToDump(isAdmin, shell.dataPath !== undefined, declared?.database)
     const hasAccounts = accounts === 'all'
     if (databases.length === 0 && !hasAccounts) {
-      return fail('permission', 'the login may not read any database', {
+      return fail('permission', 'the database login may not read any database', {
         hint: 'Set user and password for this database under databases: in the config file.',
       })
     }

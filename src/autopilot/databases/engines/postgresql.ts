@@ -133,7 +133,7 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
   const socketFolder = `/tmp/homelab-postgresql-${randomUUID()}`
   const loading = safeTry(async function* () {
     const settings = SETTINGS.safeParse(contents.settings).data
-    if (settings === undefined) return fail('check-failed', 'the manifest of the dump is damaged')
+    if (settings === undefined) return fail('check-failed', 'the manifest of the database dump is damaged')
     const databases = yield* parse(settings.databases, z.array(z.string())).mapErr(blameDump)
     const rolesFile = `${folder}/${ROLES_FILE}`
     for (const file of [rolesFile, ...databases.map((name) => fileOf(folder, name))]) {

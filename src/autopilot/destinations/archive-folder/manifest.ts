@@ -139,7 +139,7 @@ export function fingerprintOf(folder: SharedFolder, archive: string): string {
 /** Describes damage that can be detected without reading the archive, such as a wrong size. */
 export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): string | undefined {
   const {archive, storedBytes, trust} = manifest
-  if (trust === 'changed') return `the manifest of ${idOf(manifest)} has changed since it was written`
+  if (trust === 'changed') return `the manifest of backup ${idOf(manifest)} has changed since it was written`
   const stats = folder.stat(archive)
   if (stats === undefined) return `${archive} is gone`
   if (!stats.isFile()) return `${archive} is not a regular file`

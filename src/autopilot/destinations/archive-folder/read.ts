@@ -84,7 +84,8 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
 export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, () => {})
-    if (formatOf(manifest) !== 'tar') return fail('not-supported', `${receipt.id} contains disk images, not files`)
+    if (formatOf(manifest) !== 'tar')
+      return fail('not-supported', `backup ${receipt.id} contains disk images, not files`)
     const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
     const name = `${receipt.id}.files.gz`
     const listed = yield* tryInFolder(at, 'read', () =>
@@ -115,7 +116,7 @@ function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDam
     const damage = visibleDamage(folder, manifest)
     if (damage !== undefined) throw new Damaged(damage)
     if (checksum !== undefined && manifest.sha256 !== checksum)
-      throw new Damaged(`${id} was replaced by another backup`)
+      throw new Damaged(`${id} was replaced by another backup with the same ID`)
     return manifest
   })
   return ResultAsync.fromPromise(found, (error) => error).orElse((error) => readFailure(at, error, onDamage))

@@ -124,7 +124,10 @@ function uploadTo(context: UploadContext): Upload {
   function write({archive, stream}: Payload): Async<WrittenData> {
     if (archive !== undefined) return copy(archive, stream?.isOpaque === true || original?.volume !== undefined)
     if (stream !== undefined) return pack(stream)
-    return failAsync('not-supported', `${addressOf(at)} can store only archives and streams`)
+    return failAsync(
+      'not-supported',
+      `${addressOf(at)} can store only archives and streams, and this backup is neither`,
+    )
   }
 
   /**

@@ -32,12 +32,15 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
   const {autopilot, pve} = context
   return safeTry(async function* () {
     if (parseBackupVolume(stored.id)?.server !== true)
-      return fail('not-supported', 'root on a node can delete from every storage except a Proxmox Backup Server')
+      return fail(
+        'not-supported',
+        'root on a node can delete backups from every storage except a Proxmox Backup Server',
+      )
     const probe = stored.id.replace(/[^/]+$/, PROBE_TIME)
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)
     if ((yield* findVolume(context, probe)) !== undefined)
-      return fail('conflict', `cannot test deletion: ${probe} is a real backup`)
+      return fail('conflict', `cannot test deletion: ${probe} is a real backup, and the test could delete it`)
 
     const upid = yield* pve.repository(BackupRepository).delete(volume.node, volume.storage, probe)
     const task =

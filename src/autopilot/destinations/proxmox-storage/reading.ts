@@ -142,7 +142,7 @@ export function listFiles(context: StorageContext, receipt: Receipt, query?: Fil
   }
 
   const stream = streamOf({context, receipt, onDamage() {}})
-  if (stream.format !== 'tar') return failAsync('not-supported', `${receipt.id} contains disk images, not files`)
+  if (stream.format !== 'tar') return failAsync('not-supported', `backup ${receipt.id} contains disk images, not files`)
   return filesInTar((sink) => stream.read(sink), query)
 }
 

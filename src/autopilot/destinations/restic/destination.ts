@@ -196,7 +196,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
 }
 
 function tampered(id: string): Damage {
-  return {message: `the metadata of ${id} has changed since it was written`}
+  return {message: `the metadata of backup ${id} has changed since it was written`}
 }
 
 /**

@@ -50,7 +50,7 @@ export class CheckHistory {
 
   /** The message of the check or read that found the damage. */
   get cause(): string {
-    return this.state.rootId(`${this.key} cause`) ?? 'a check found errors'
+    return this.state.rootId(`${this.key} cause`) ?? 'a repository check found errors'
   }
 
   /**

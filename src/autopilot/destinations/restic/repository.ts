@@ -202,7 +202,7 @@ export class Repository {
    */
   gone(found: 'another one' | 'none'): Failure {
     const current = found === 'none' ? 'no repository' : 'a different repository'
-    return failure('refused', `the repository of earlier backups is gone: ${current} is at its address`, {
+    return failure('refused', `the repository of earlier backups is gone: ${current} is at its address now`, {
       hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })

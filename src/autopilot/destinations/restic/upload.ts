@@ -186,7 +186,8 @@ function upload(
         ...defined({addedBytes}),
       }
       const signed = yield* repository.retag(record, withSignature(record, backupTags(service, receipt, contents), key))
-      if (signed === undefined) return fail('task-failed', `the repository has no new backup of ${service}`)
+      if (signed === undefined)
+        return fail('task-failed', `the repository has no new backup of ${service} after the upload`)
       uncommitted.delete(record.id)
       uncommitted.add(signed.id)
       return ok(signed)

@@ -42,10 +42,22 @@ function ofFreeLicense({isRunning}: Vm): Limitation[] {
   const offOnly = 'Shut the VM down for its backups, or set backup: false'
   return [
     ...(isRunning ? [limitation('backup', 'a running VM cannot be backed up', offOnly)] : []),
-    limitation('power', 'start and stop do not work', 'Use the ESXi Host Client. Backups work while the VM is off'),
-    limitation('restore', 'backups cannot be restored to the host', 'Restore with --to DIR, and upload the files'),
-    limitation('restore-test', 'restore tests do not work', 'Set restore_testing: {enabled: false}'),
-    limitation('rollback', 'updates cannot be rolled back', 'Set update.snapshot to false'),
+    limitation(
+      'power',
+      'start and stop do not work for this VM',
+      'Use the ESXi Host Client. Backups work while the VM is off',
+    ),
+    limitation(
+      'restore',
+      'backups cannot be restored to the host',
+      'Restore with --to DIR, and upload the files to the ESXi host',
+    ),
+    limitation('restore-test', 'restore tests do not work', 'Set restore_testing: {enabled: false} for this service'),
+    limitation(
+      'rollback',
+      'updates cannot be rolled back',
+      'To update without a rollback point, set update.snapshot to false',
+    ),
   ]
 }
 
@@ -55,7 +67,7 @@ function ofRunningVm({settings}: Context, {hasTools}: Vm, {hasPciPassthrough}: H
   if (hasPciPassthrough) {
     const text = 'ESXi cannot snapshot a running VM that uses a PCI device of the host'
     if (!isShutDown) found.push({feature: 'backup', text, remedy: PASSTHROUGH_HINT})
-    found.push({feature: 'rollback', text, remedy: 'Set update.snapshot to false'})
+    found.push({feature: 'rollback', text, remedy: 'To update without a rollback point, set update.snapshot to false'})
   }
 
   if (!hasTools) {

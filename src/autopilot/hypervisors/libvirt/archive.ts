@@ -89,7 +89,7 @@ export class DomainArchive {
       const found = this.#image(image)
       if (found.isErr()) return err(found.error)
       if (chain.some(({number}) => number === found.value.number))
-        return err(unusable(`${image.path} is its own backing image`))
+        return err(unusable(`the disk image ${image.path} is its own backing image`))
       chain.push(found.value)
       const {backingFile, backingFormat} = (found.value.format === 'qcow2' && found.value.qcow2) || {}
       if (backingFile === undefined || !isOpenEnded || image !== pending.at(-1)) continue
@@ -106,9 +106,9 @@ export class DomainArchive {
     if (file === undefined) return err(unusable(`it refers to ${path}, but does not contain that file`))
     if (format === 'raw') return ok({...file, format})
     // Formats such as vmdk and qed have their own ways to refer to other files.
-    if (format !== 'qcow2') return err(unsupported(`${path} has the format ${format}`))
+    if (format !== 'qcow2') return err(unsupported(`${path} has the format ${format}, not raw or qcow2`))
     if (file.qcow2 === undefined) return err(unusable(`${path} is not a qcow2 image`))
-    if (file.qcow2.hasDataFile) return err(unsupported(`${path} has an external data file`))
+    if (file.qcow2.hasDataFile) return err(unsupported(`the disk image ${path} has an external data file`))
     return file.qcow2.isEncrypted ? err(unsupported(`${path} is encrypted`)) : ok({...file, format})
   }
 }

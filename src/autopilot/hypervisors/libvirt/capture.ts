@@ -49,7 +49,7 @@ export function takeInventory(service: ServiceSettings, domain: Domain): Async<I
     const leftOut = new Map(definitions.flatMap((entry) => leftOutOf(entry)).map((entry) => [entry.name, entry]))
     const candidates = tpmCandidates(current)
     if (isActive && tpm === undefined && candidates.length > 0)
-      leftOut.set('TPM', unprotected('TPM', `its state is not in ${candidates.join(' or ')}`))
+      leftOut.set('TPM', unprotected('TPM', `its state files were not found in ${candidates.join(' or ')}`))
     if (disks.length > 0 && images.length === 0)
       leftOut.set('disks', unprotected('disks', 'no disk of the VM is an image file'))
     return ok({

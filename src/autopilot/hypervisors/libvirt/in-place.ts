@@ -72,7 +72,9 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         const before = yield* domain.persistentIfExists()
         const restored = yield* restorerFor(archive).restore({...request, open}, context)
         const unused = imagesOf(before).filter((path) => isOverlay(path) && !archive.paths.has(path))
-        const warnings = unused.map((path) => `${path} is no longer used; delete it unless you need --undo`)
+        const warnings = unused.map(
+          (path) => `${path} is no longer used; delete it unless you need --undo to revert this restore`,
+        )
         return ok(unused.length === 0 ? restored : {...restored, warnings: [...(restored.warnings ?? []), ...warnings]})
       })
     },
@@ -107,7 +109,7 @@ function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
         hint: `Shut the VM down first: homelab autopilot stop ${name}`,
       })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
-    return fail('refused', `${action}: libvirt has a saved memory state for it`, {
+    return fail('refused', `${action}: libvirt has a saved memory state for the VM`, {
       hint: 'Start the VM and shut it down, or discard the memory with virsh managedsave-remove',
     })
   })
@@ -171,7 +173,7 @@ function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: re
       const definition = yield* host.domain(other).persistent()
       if (textAt(definition, 'uuid') === uuid)
         return fail('refused', `cannot restore ${name}: the VM is now named ${other}`, {
-          hint: `Use --as NAME, or rename it to ${name} again`,
+          hint: `Use --as NAME, or rename the VM to ${name} again`,
         })
       const shared = writtenImages(definition).find((path) => archive.paths.has(path) && !own.includes(path))
       if (shared !== undefined)

@@ -31,7 +31,7 @@ export function domainLimitations(domain: Domain): Async<Limitation[]> {
       if (isPlain && !isEncrypted(disk)) continue
       limitations.push({
         feature: 'restore-test',
-        text: `restore tests and --as do not work, because disk ${disk.target} is encrypted, has a data file, or is neither raw nor qcow2`,
+        text: `restore tests and --as do not work, because disk ${disk.target} is encrypted, has an external data file, or is neither raw nor qcow2`,
         remedy: 'Convert the disk with qemu-img convert, or turn off restore tests for this service',
       })
     }

@@ -71,7 +71,7 @@ export function convertDefinition(
 ): Result<Conversion, Failure> {
   return safeTry(function* () {
     const type = attribute(definition, 'type')
-    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it contains a VM of type ${type}`))
+    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it contains a VM of type ${type}, not kvm or qemu`))
     const lacks = leftOutOf(definition).map(({name}) => name)
     const moves = [
       ...(yield* moveDisks(definition, archive, guest)),
@@ -112,7 +112,11 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
       const move = moveOf(archived, imageOf(archived).path, below)
       // Two disks may share a base image, but the backup must describe that image identically for both.
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
-        return err(unusable(`disk ${disk.target} shares an image with another disk, but describes it differently`))
+        return err(
+          unusable(
+            `disk ${disk.target} shares an image with another disk, but describes it differently (format or backing image)`,
+          ),
+        )
       moves.set(move.number, move)
       below = imageOf(archived)
     }

@@ -118,7 +118,9 @@ export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBy
   return safeTry(async function* () {
     const existing = yield* host.domain(name).persistentIfExists()
     if (existing !== undefined)
-      return markOf(existing)?.folder === folder ? ok() : fail('already-exists', `a VM named ${name} exists`, {hint})
+      return markOf(existing)?.folder === folder
+        ? ok()
+        : fail('already-exists', `a VM named ${name} already exists`, {hint})
     const probed = (yield* host.shell(PROBE_FOLDER, [folder])).trim()
     if (probed === 'used') return fail('already-exists', `${folder} exists and is not an empty folder`, {hint})
     const [blocks = 0, blockBytes = 0, totalBlocks] = probed.split(' ').map(Number)

@@ -69,7 +69,7 @@ export function domainRestorer(
       const {lacks, removed} = yield* createGuest(original.host, guest, request)
       const warnings = [
         ...lacks.map((name) => `${guest.name} lacks ${name}, which is not in the backup`),
-        ...(removed.length === 0 ? [] : [`${guest.name} does not have these settings: ${removed.join(', ')}`]),
+        ...(removed.length === 0 ? [] : [`${guest.name} was restored without these settings: ${removed.join(', ')}`]),
       ]
       const done = `${service.name}: restored ${shortBackupId(request.backup.id)} as ${guest.name} in ${guest.folder}`
       const result = {

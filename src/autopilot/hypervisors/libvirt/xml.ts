@@ -9,8 +9,8 @@ export function parseDomain(text: string): Async<Element> {
     const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
     const {doctype, documentElement} = new DOMParser({onError: onErrorStopParsing}).parseFromString(text, 'text/xml')
     // Reject a DOCTYPE, because libvirt would expand entities that this parser does not see.
-    if (doctype !== null) throw new Error('the XML has a DOCTYPE')
-    if (documentElement?.nodeName !== 'domain') throw new Error('the root element is not <domain>')
+    if (doctype !== null) throw new Error('the XML has a DOCTYPE, which is not allowed')
+    if (documentElement?.nodeName !== 'domain') throw new Error('the root element is not <domain> in the XML')
     return documentElement
   }
 

@@ -42,12 +42,12 @@ export class ArchiveCheck {
 
   /** Why the archive cannot be a complete backup; undefined if it can. Read it after the end of the stream. */
   get defect(): string | undefined {
-    if (this.bytes === 0) return 'nothing was written to the pipe'
+    if (this.bytes === 0) return 'nothing was written to the pipe for the archive'
     if (this.#splitter.defect !== undefined)
       return `the data is not an uncompressed tar archive (${this.#splitter.defect})`
     if (!this.#splitter.isComplete) return 'the archive is truncated'
     // Data after the first end marker would be lost, because tar stops extracting there.
-    if (this.#continuesAfterEnd) return 'the data consists of several tar archives'
+    if (this.#continuesAfterEnd) return 'the data consists of several tar archives instead of one'
     if (this.#missing.size > 0) return `the archive has no data for ${[...this.#missing.values()].join(', ')}`
     return this.#hasData ? undefined : 'the archive contains no data'
   }

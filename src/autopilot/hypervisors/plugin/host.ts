@@ -98,7 +98,7 @@ export class PluginHost {
   /** Fails with `not-found` if the guest does not exist. */
   checkExists(guest: string): Async<void> {
     const missing = failure('not-found', `plugin ${this.plugin.name} does not list a guest named ${guest}`, {
-      hint: 'Check the guest and options settings of the service in the config file',
+      hint: 'Check the "guest" and "options" settings of the service in the config file',
     })
     return this.guests().andThen((guests) => (guests.includes(guest) ? ok() : err(missing)))
   }
@@ -128,7 +128,7 @@ export class PluginHost {
       .andThen(() => this.guests())
       .andThen((guests) => {
         const isRenamed = guests.includes(name) && !guests.includes(guest)
-        return this.confirm(isRenamed, 'rename', `${guest} was not renamed to ${name}`)
+        return this.confirm(isRenamed, 'rename', `the guest ${guest} was not renamed to ${name}`)
       })
   }
 

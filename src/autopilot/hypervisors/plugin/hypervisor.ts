@@ -16,11 +16,15 @@ import {pluginSnapshots} from './snapshots.js'
 
 /** For each optional plugin feature: what does not work without it, and the workaround. */
 const LIMITATIONS = [
-  {feature: 'backup', purpose: 'back up guests', remedy: 'Set backup to false'},
-  {feature: 'power', purpose: 'start and stop guests', remedy: 'Use the tools of the hypervisor'},
+  {feature: 'backup', purpose: 'back up guests', remedy: 'Set backup to false for this service'},
+  {feature: 'power', purpose: 'start and stop guests', remedy: 'Use the tools of the hypervisor instead'},
   {feature: 'restore', purpose: 'restore guests', remedy: 'Extract a backup with backup restore --to DIR'},
-  {feature: 'restore-test', purpose: 'test restores', remedy: 'Set restore_testing.enabled to false'},
-  {feature: 'rollback', purpose: 'roll back updates', remedy: 'Set update.snapshot to false'},
+  {feature: 'restore-test', purpose: 'test restores', remedy: 'Set restore_testing.enabled to false for this service'},
+  {
+    feature: 'rollback',
+    purpose: 'roll back updates',
+    remedy: 'To update without a rollback point, set update.snapshot to false',
+  },
 ] as const
 
 /** Returns the driver for one guest of a hypervisor plugin. */

@@ -47,7 +47,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       const reason =
         backup.from === undefined
           ? `${backup.id} ${UNSIGNED}`
-          : `${service} has only backups that came from ${backup.from}`
+          : `${service} has only backups that came from ${backup.from}, so they may hold the wrong data`
       return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
     }
 

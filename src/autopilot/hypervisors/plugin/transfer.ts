@@ -82,7 +82,7 @@ export function exportGuest(
     if (!isConsumed)
       return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
 
-    const defect = code === 0 ? archive.defect : 'the pipe was not closed'
+    const defect = code === 0 ? archive.defect : 'the pipe was not closed after the archive was written'
     if (defect !== undefined)
       return fail('check-failed', `plugin ${host.plugin.name} exported an unusable archive of ${guest}: ${defect}`)
     return stored.andThen(() => answer.map(({warnings = []}) => warnings))

@@ -77,7 +77,7 @@ function connection(type: GuestType, vmid: number, key: string, text: string): s
   if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `is ${text}`
   if (key === 'lock') return `is ${text}`
   if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `uses ${text} of the node`
-  return HARMLESS[type].test(key) ? undefined : `connects it to its node (${text.split('\n')[0]})`
+  return HARMLESS[type].test(key) ? undefined : `connects the guest to its node (${text.split('\n')[0]})`
 }
 
 function diskConnection(type: GuestType, vmid: number, key: string, text: string): string | undefined {

@@ -156,7 +156,8 @@ function restore(
     // Keep the uploaded archive if the restore can still be resumed.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
       const removed = await unstage(autopilot, volume)
-      if (removed.isErr()) options.onWarning?.(`${volume} is no longer needed, but could not be deleted`)
+      if (removed.isErr())
+        options.onWarning?.(`the temporary archive ${volume} is no longer needed, but could not be deleted`)
     }
 
     const guest = yield* restored

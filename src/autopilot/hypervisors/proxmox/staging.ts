@@ -42,7 +42,7 @@ export interface ArchiveName {
 export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Receipt): Result<ArchiveName, Failure> {
   const [, start, type, vmid, seconds] = ARCHIVE_NAME.exec(volume) ?? []
   if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu'))
-    return fail('refused', `cannot restore ${id}: it does not name a Proxmox VE archive of this guest type`)
+    return fail('refused', `cannot restore ${id}: its name is not that of a Proxmox VE archive for this guest type`)
   const candidates = Array.from({length: 59}, (_, index) => {
     const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
     return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
@@ -81,14 +81,16 @@ export function stage(
   options: StagingOptions = {},
 ): Async<string> {
   return safeTry(async function* () {
-    if (stream === undefined) return fail('not-supported', `cannot send ${copy.id} to the cluster`)
+    if (stream === undefined)
+      return fail('not-supported', `cannot send ${copy.id} to the cluster: the backup cannot be read as an archive`)
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
     const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
     // Choose an unused name. An existing backup with the same name would be overwritten now, and deleted after the
     // restore.
     const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
-    if (volume === undefined) return fail('already-exists', `storage ${storage} has no unused name for ${copy.id}`)
+    if (volume === undefined)
+      return fail('already-exists', `storage ${storage} has no unused file name for the upload of ${copy.id}`)
 
     options.onChosen?.(volume)
     const receiver = yield* onNode(autopilot, node, nodeCommand('startUpload', volume))

@@ -318,7 +318,7 @@ function remedyOf({details}: Failure): string | undefined {
   if (details?.['reason'] === 'storage-full')
     return 'Set backup.restore_testing.storage to a storage with more free space'
   if (details?.['reason'] === 'root-only')
-    return 'A VM with a PCI device needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
+    return 'A VM with a PCI device needs SSH as root to its node, and a privileged container needs the Sys.Modify privilege on /'
   const rejected = (details?.['rejected'] ?? []) as Placement<NodeCandidate>['rejected']
   return details?.['field'] === 'vmids' || rejected.some(({lacks}) => lacks === 'vmids')
     ? 'Set backup.restore_testing.vmid_range to a larger range, or delete guests in that range'

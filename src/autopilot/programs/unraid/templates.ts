@@ -91,14 +91,14 @@ export function templateDrift(
 ): string | undefined {
   const untagged = (reference: string): string => reference.replace(/:latest$/, '')
   if (untagged(image) !== untagged(imageName))
-    return `the template of ${name} names the image ${image}, not ${imageName}`
+    return `the Unraid template of ${name} names the image ${image}, not ${imageName}`
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
-    if (planned !== resolved(source)) return `the template of ${name} mounts ${planned} instead of ${source}`
+    if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`
     // A mount may also come from the template's `ExtraParams`. Mounts that Unraid adds automatically are never below
     // /mnt.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
-    if (!isMentioned && source.startsWith('/mnt/')) return `the template of ${name} does not mount ${source}`
+    if (!isMentioned && source.startsWith('/mnt/')) return `the Unraid template of ${name} does not mount ${source}`
   }
 
   return undefined

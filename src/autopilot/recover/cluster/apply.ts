@@ -176,7 +176,7 @@ class LenientRun {
   private reduced(resource: Desired, report: ResourceReport): Desired | undefined {
     const {kind} = resource
     if (report.action === 'create' && isGuest(resource)) {
-      this.note(resource, {message: 'is not added to its pool again, because the guest does not exist'})
+      this.note(resource, {message: 'is not added to its resource pool again, because the guest does not exist'})
       return undefined
     }
 

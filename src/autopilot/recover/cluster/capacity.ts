@@ -26,7 +26,7 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
     const own = guests.filter(({plan}) => plan.node === node.name)
     const memoryBytes = sum(own.map((guest) => guest.memoryBytes))
     if (memoryBytes > node.memoryBytes) {
-      const message = `has ${formatSize(node.memoryBytes)} of memory, and its guests can use ${formatSize(memoryBytes)}`
+      const message = `has ${formatSize(node.memoryBytes)} of memory, but its guests can use ${formatSize(memoryBytes)}`
       findings.warnings.push({subject: `node ${node.name}`, message})
     }
 
@@ -39,9 +39,9 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
       const free = () => `has ${formatSize(freeBytes)} free`
       if (required > freeBytes) {
         const hint = 'Choose another storage with --map storage:OLD=NEW, or fewer services with --only'
-        findings.problems.push({subject, message: `${free()}, and the guests need ${formatSize(required)}`, hint})
+        findings.problems.push({subject, message: `${free()}, but the guests need ${formatSize(required)}`, hint})
       } else if (maximum > freeBytes)
-        findings.warnings.push({subject, message: `${free()}, and the disks can grow to ${formatSize(maximum)}`})
+        findings.warnings.push({subject, message: `${free()}, but the disks can grow to ${formatSize(maximum)}`})
     }
   }
 

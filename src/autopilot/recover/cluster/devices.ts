@@ -46,7 +46,9 @@ export async function missingResourceOf(
   if (/^(dev|serial|parallel)\d+$/.test(key)) return first.startsWith('/') ? missingPath(first, host) : undefined
   if (/^virtiofs\d+$/.test(key)) {
     const path = entriesOf('directory-mapping', first, host)[0]?.get('path')
-    return path === undefined ? {reason: `the mapping ${first} has no folder on this node`} : missingPath(path, host)
+    return path === undefined
+      ? {reason: `the directory mapping ${first} has no folder on this node`}
+      : missingPath(path, host)
   }
 
   if (key === 'hookscript' || key === 'cicustom') return missingVolumes([...parts.values()], host)
@@ -70,7 +72,9 @@ const isIsoVolume = (volume: string): boolean => /^[^:/]+:iso\//.test(volume)
 async function missingPath(path: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
   const exists = await pathExists(node.name, path)
   if (exists === true) return undefined
-  return {reason: exists === false ? `${path} does not exist` : `${path} cannot be checked without SSH`}
+  return {
+    reason: exists === false ? `${path} does not exist` : `${path} cannot be checked without SSH access to the node`,
+  }
 }
 
 async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {
@@ -111,7 +115,7 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
       const [address = ''] = entry.get('path')?.split(';') ?? []
       return pciDevices(address, host).some(({device, vendor}) => idOf(vendor, device) === entry.get('id'))
     })
-    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing`}
+    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing on this node`}
   }
 
   // The guest's saved configuration has only the PCI address, and new hardware can have a different device there. Do
@@ -121,7 +125,8 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}
     if (devices.some((device) => VITAL_PCI_CLASS.test(String(device['class']))))
       return {reason: `the node may need the PCI device ${address} for its own disks or network`}
-    if (devices.some(({iommugroup}) => Number(iommugroup) < 0)) return {reason: 'the IOMMU of the node is off'}
+    if (devices.some(({iommugroup}) => Number(iommugroup) < 0))
+      return {reason: 'the IOMMU of the node is off, and PCI passthrough needs it'}
   }
 
   return undefined
@@ -134,7 +139,7 @@ function missingUsbDevice(address: string, mapping: string | undefined, host: Ho
     )
   if (mapping !== undefined) {
     const isPresent = entriesOf('usb-mapping', mapping, host).some((entry) => isPlugged(entry.get('id')))
-    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing`}
+    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing on this node`}
   }
 
   // A missing USB device is harmless: QEMU starts without it, and attaches it when it is plugged in.

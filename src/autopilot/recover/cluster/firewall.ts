@@ -78,7 +78,7 @@ function lockOutRisk(
     .flatMap(({settings}) => decodeItem(settings[RULES]).rows)
     .filter(({enable}) => enable === '1')
     .flatMap((rule) => (rule['type'] === 'group' ? decodeItem(cluster[`group:${rule['action']}`]).rows : rule))
-  if (rules.some(canBlockAccess)) return 'a rule drops or rejects the web interface or SSH'
+  if (rules.some(canBlockAccess)) return 'a firewall rule drops or rejects the web interface or SSH'
   if (cluster['policy_in'] === 'ACCEPT') return undefined
 
   const alias = decodeItem(cluster[storedKey(cluster, 'alias:local_network') ?? '']).cidr
@@ -87,10 +87,10 @@ function lockOutRisk(
   for (const node of nodes) {
     const own = networksOf(managementOf(node.interfaces, node.address)?.settings)
     if (alias !== undefined && !own.some((cidr) => overlaps(alias, cidr.replace(/\/.*/, ''))))
-      return `the alias local_network does not contain the new address of ${node.name}`
+      return `the firewall alias local_network does not contain the new address of ${node.name}`
     const local = alias === undefined ? own : [alias]
     if (!isOnNode && !local.some((cidr) => client.addresses.some((address) => overlaps(cidr, address))))
-      return `this machine is not in the network of ${node.name}`
+      return `this machine is not in the local network of ${node.name}`
   }
 
   return undefined

@@ -190,7 +190,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
   const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)
   if (guest.type === 'qemu' && cpus > host.node.cpus) {
-    const message = `cannot start: it has ${cpus} CPUs, and ${host.node.name} has ${host.node.cpus}`
+    const message = `cannot start: it has ${cpus} CPUs, but ${host.node.name} has only ${host.node.cpus}`
     manual.push({subject, message, hint: `Run on ${host.node.name}: ${set} --sockets 1 --cores ${host.node.cpus}`})
   }
 

@@ -41,16 +41,20 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
       const known = allowed.map((candidate) => `${listOf(old[candidate])} (${candidate}s)`).join('; ')
       return invalid(
         `the old cluster had no ${prefix ?? 'storage, bridge or node'} ${from}`,
-        `Names in the old cluster: ${known}`,
+        `Valid names from the old cluster: ${known}`,
       )
     }
 
     if (other !== undefined)
-      return invalid(`${from} is both a ${kind} and a ${other}`, `Use ${kind}:${value} or ${other}:${value}`)
+      return invalid(
+        `${from} is both a ${kind} and a ${other}, so --map is ambiguous`,
+        `Use ${kind}:${value} or ${other}:${value}`,
+      )
     if (!available[kind].includes(to))
       return invalid(`the new cluster has no ${kind} ${to}`, `Use one of ${listOf(available[kind])}`)
     const earlier = map[kind].get(from) ?? to
-    if (earlier !== to) return invalid(`${from} is already mapped to ${earlier}`, 'Remove one of the two values')
+    if (earlier !== to)
+      return invalid(`${from} is already mapped to ${earlier} by another --map`, 'Remove one of the two --map values')
     map[kind].set(from, to)
   }
 

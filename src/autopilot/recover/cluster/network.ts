@@ -118,13 +118,13 @@ export class NetworkPlan {
       this.note(
         node,
         name,
-        'is now the management bridge, so its guests join the LAN; the export does not show whether they were on it before',
+        'is now the management bridge, so its guests join the LAN; the export does not show whether they were on the LAN before',
       )
       return name
     }
 
     const replacement = this.add(oldNode, name, this.freeName(node, name))
-    return mapTo(replacement, `${name} was a separate network, and is now the management bridge`)
+    return mapTo(replacement, `the bridge ${name} was a separate network, and is now the management bridge`)
   }
 
   /** The new name of an interface in a firewall rule or a permission. */
@@ -187,7 +187,8 @@ export class NetworkPlan {
     const patch: Record<string, string | null> = Object.fromEntries(unwritable.map((key) => [key, null]))
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)
     const base = old === undefined || isOvs ? {type: 'bridge', autostart: '1'} : old
-    if (base !== old) lost.push(isOvs ? 'Open vSwitch and its ports' : 'ports, because the export does not describe it')
+    if (base !== old)
+      lost.push(isOvs ? 'Open vSwitch and its ports' : 'ports, because the export does not describe this interface')
     if (name !== oldName) patch['comments'] = `${renamedFrom(oldName)} ${textOf(old, 'comments')}`.trim()
 
     const others = [...this.allOn(node)].filter(([other]) => other !== name)
@@ -195,7 +196,7 @@ export class NetworkPlan {
       const cidr = textOf(base, key)
       if (!others.some(([, settings]) => networksOf(settings).some((used) => overlaps(used, cidr)))) continue
       patch[key] = null
-      lost.push(`the address ${cidr}, whose network is in use`)
+      lost.push(`the address ${cidr}, whose network is in use on another interface`)
     }
 
     // Register the interface before its ports, so that ports that refer to each other cannot cause endless recursion.

@@ -47,7 +47,7 @@ export function readSaved(
     const saved: SavedResource[] = []
     const manual: Note[] = unreadable.map(({id, kind, message}) => ({
       subject: `${kind} ${id ?? 'list'}`,
-      message: `is missing from the export: ${message}`,
+      message: `is missing from the cluster export: ${message}`,
     }))
     for (const {document, title} of resources) {
       const valid = savedFrom(JSON.parse(JSON.stringify(document, numbersAsText)) as Document)

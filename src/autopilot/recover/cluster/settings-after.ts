@@ -91,7 +91,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   const prunes =
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
   if (prunes === true) {
-    const hint = `When all guests work, run on a node: pvesh set /cluster/backup/${shellWord(job.id)} --delete remove`
+    const hint = `To turn pruning back on when all guests work, run on a node: pvesh set /cluster/backup/${shellWord(job.id)} --delete remove`
     selection.note(job, `is restored with pruning off, so that the surviving backups on ${storage} are kept`, hint)
   }
 

@@ -39,7 +39,11 @@ export class Selection {
 
     this.resources.push(resource)
     if (hadSecret(resource))
-      this.note(resource, 'needs its password or token again', 'Enter the secret in the web interface')
+      this.note(
+        resource,
+        'needs its password or token again, because secrets are not exported',
+        'Enter the secret in the web interface',
+      )
   }
 
   skip(resource: SavedResource, reason: string): void {
@@ -108,7 +112,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   const {id, kind} = resource
   const [user] = target.login.split('!')
   if (kind === 'realm' && (id === 'pam' || id === 'pve')) {
-    selection.add(selection.without(resource, ['tfa'], 'no user has a second factor yet'))
+    selection.add(selection.without(resource, ['tfa'], 'no user has a second factor yet for two-factor login'))
     return
   }
 
@@ -120,7 +124,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
     selection.note(resource, 'has a new secret', 'Give the new secret to the programs that use the token')
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
     const command = id.endsWith('@pve') ? `pveum passwd ${shellWord(id)}` : `adduser ${shellWord(id.slice(0, -4))}`
-    selection.note(resource, 'needs a new password, and has no second factor', `Run on the node: ${command}`)
+    selection.note(resource, 'needs a new password, and has no second factor for login', `Run on the node: ${command}`)
   }
 }
 

@@ -84,7 +84,7 @@ export async function planStorages(
     const enable = `pvesm set ${shellWord(old.id)} --disable 0`
     manual.push(
       needsPassword
-        ? {subject, message: 'is disabled until it gets its password', hint: `Run on the node: ${enable} --password`}
+        ? {subject, message: 'is disabled until you enter its password', hint: `Run on the node: ${enable} --password`}
         : {subject, message: `is disabled because ${path} does not exist`, hint: `Mount the disk, then run: ${enable}`},
     )
   }
@@ -115,7 +115,9 @@ export async function planStorages(
     if (isUsable(wanted, node, content)) return {kind: 'storage', from, to: wanted, reason: CHOSEN}
     const to = chosen.has(from) ? undefined : substitute(node, content)
     const isKnown = exists(from) || settingsOf(resources, 'storage', from) !== undefined
-    const reason = isKnown ? `it cannot hold guest disks on ${node.name} now` : `${node.name} has no such storage`
+    const reason = isKnown
+      ? `that storage cannot hold guest disks on ${node.name} now`
+      : `${node.name} has no such storage`
     return to === undefined ? undefined : {kind: 'storage', from, to, reason}
   }
 
@@ -137,7 +139,8 @@ const accepts = (state: StorageState, content: string): boolean =>
 
 function obstacleOf({settings}: SavedResource): string | undefined {
   const type = textOf(settings, 'type')
-  if (type !== 'dir' && !SERVER_TYPES.has(type)) return `storages of the type ${type} must be set up on the node`
+  if (type !== 'dir' && !SERVER_TYPES.has(type))
+    return `storages of the type ${type} must be set up on the node by hand`
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked) ? 'the export does not contain its key or mount password' : undefined
 }

@@ -68,7 +68,7 @@ export class BypassFinder {
         reason: `${name} is served by this machine; if its address is a tunnel to another site, set "place" for this copy`,
       }
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
-      return {reason: `${name} is served by a node or guest of the cluster`}
+      return {reason: `${name} is served by a node or guest of the cluster, which an intruder could control`}
     const service = autopilot.settings.services.find((other) => {
       const otherHost = serviceHost(other)
       return otherHost !== undefined && isThere(otherHost)

@@ -173,7 +173,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(THIS_MACHINE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
-    return [{problem: `${name} was not on a separate disk`}]
+    return [{problem: `${name} was not on a separate disk when it was last checked`}]
 
   const outcomes: Outcome[] = []
   const last = failure?.isOffline === true ? newestIntact(autopilot, target) : undefined
@@ -185,7 +185,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined
-      : `the other rotating disk of ${name} has not been connected for too long, or ${name} has no max_age`
+      : `the other rotating disk of ${name} has not been connected for too long, or ${name} has no max_age setting`
     outcomes.push({target, receipt: other, doubt})
   }
 

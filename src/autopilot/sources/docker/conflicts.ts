@@ -43,7 +43,7 @@ export function checkNames(
   return safeTry(async function* () {
     const taken = others.find(({name}) => record.containers.some((recorded) => recorded.name === name))
     if (taken !== undefined) {
-      return fail('conflict', `the container name ${taken.name} is in use outside of ${service.name}`, {
+      return fail('conflict', `the container name ${taken.name} is in use outside of the service ${service.name}`, {
         hint: `Remove that container, or rename it: docker rename ${taken.name} NEW_NAME`,
       })
     }
@@ -61,9 +61,13 @@ export function checkNames(
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))
     if (foreign !== undefined) {
-      return fail('conflict', `a project in ${foreign} uses the name ${record.compose?.name} on this host`, {
-        hint: 'Remove the containers of that project with docker compose down, or restore the files with --to DIR',
-      })
+      return fail(
+        'conflict',
+        `another Compose project in the folder ${foreign} uses the name ${record.compose?.name} on this host`,
+        {
+          hint: 'Remove the containers of that project with docker compose down, or restore the files with --to DIR',
+        },
+      )
     }
 
     const isAnonymous = (volume = ''): boolean => /^[\da-f]{64}$/.test(volume)

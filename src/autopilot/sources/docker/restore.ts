@@ -287,9 +287,9 @@ function obtainImages(
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {
         images.set(image.id, substitute)
-        substitutes.push(`${mark} is used instead of the backed-up version of ${image.name}`)
+        substitutes.push(`the image ${mark} is used instead of the backed-up version of ${image.name}`)
       } else if (image.isBuilt !== true) {
-        const hint = `Load the image with docker load, or choose a compatible one: ${shellLine(['docker', 'tag', 'IMAGE', mark])}`
+        const hint = `Load the image with docker load, or tag a compatible image to use instead: ${shellLine(['docker', 'tag', 'IMAGE', mark])}`
         return err({...obtained.error, hint})
       }
     }
@@ -308,7 +308,7 @@ function stopContainers(record: ApplicationRecord, daemon: Docker): Async<void> 
       yield* docker(['stop', ...running.map(({id}) => id)], daemon)
     }
 
-    return fail('conflict', 'the containers keep starting again after they are stopped', {
+    return fail('conflict', 'the containers keep starting again after they are stopped for the restore', {
       hint: 'Stop the program that starts them, such as a systemd unit, then run the same command again',
     })
   })

@@ -142,7 +142,7 @@ export function chooseRoots(
   }))
   const warnings = kept.map((stored) =>
     isExcluded(stored)
-      ? `${stored} is left as it is, because it is excluded`
+      ? `${stored} is left as it is, because it is excluded from the backup`
       : `${stored} is left as it is, because ${service} only reads it. To restore it too: ${restoreCommand(service, stored)}`,
   )
   for (const stored of chosen) {
@@ -155,9 +155,13 @@ export function chooseRoots(
 
   const paths = chosen.map((stored) => targetOf(stored).path)
   if (outermost(paths).length < paths.length) {
-    return fail('refused', `several paths of ${service} point to the same folder through symbolic links`, {
-      hint: `Check these paths, or restore with --to DIR: ${chosen.join(', ')}`,
-    })
+    return fail(
+      'refused',
+      `several paths of ${service} point to the same folder through symbolic links, so their restores would conflict`,
+      {
+        hint: `Check these paths, or restore with --to DIR: ${chosen.join(', ')}`,
+      },
+    )
   }
 
   return ok({

@@ -13,7 +13,7 @@ const NOT_WRITTEN = 'pre has not written it this time, so there is only the old 
 export const EXCLUDED = 'pre writes it to an excluded path'
 export const MISPLACED = 'pre writes it to another folder'
 
-const REMEDY = 'check the command in pre'
+const REMEDY = 'check the command in the pre hook'
 /** The age at which an occasional dump counts as stale. It is long enough for dumps that are written monthly. */
 const MAX_AGE_SECONDS = 32 * 86_400
 /**

@@ -35,7 +35,7 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Async
   printf '\0'
 }`
   const commands = stores.map((store) => `count ${quote(store)}`)
-  return queryScript(host, 'count the displaced files', [count, ...commands]).map((counts) =>
+  return queryScript(host, 'count the files that the restore moved aside', [count, ...commands]).map((counts) =>
     stores.flatMap((store, index) => (counts[index] ? {folder: toText(store), files: Number(counts[index])} : [])),
   )
 }

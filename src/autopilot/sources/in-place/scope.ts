@@ -77,7 +77,7 @@ export function siteOf(
     const chosen = toBytes(part?.path ?? '/')
     for (const [path, {type}] of contents) if (!isWithin(path, chosen) && type !== 'directory') contents.delete(path)
     if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen)))
-      return fail('not-found', `the backup has no ${part.path}`)
+      return fail('not-found', `the backup does not contain ${part.path}`)
     const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
     const backedUp = [...complete, ...dataDirectories].flatMap((path) => {
@@ -88,7 +88,7 @@ export function siteOf(
     const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
     const {pathOf, roots, tree} = placement
     if (roots.length === 0)
-      return fail('not-found', `the backup has none of the current folders of ${name}`, {
+      return fail('not-found', `the backup contains none of the current folders of ${name}`, {
         hint: 'To inspect the backup, restore it with --to DIR',
       })
 

@@ -96,7 +96,7 @@ export function listHost(
 function parseFile(record: string, target: ByteString): LiveFile {
   const [, letter = '', mode = '', uid, gid, mtime = '', ctime, size, device = '', inode, links, path] =
     RECORD.exec(record) ?? []
-  if (path === undefined) throw new Error('the output of find is malformed')
+  if (path === undefined) throw new Error('the output of the find command is malformed')
   return {
     path,
     type: TYPES[letter] ?? 'other',

@@ -89,7 +89,11 @@ export function createDisplacedFolders(
   const bases = [...new Set(displaced.map((path) => displacementBase(path, site.roots, found)))]
   if (bases.length === 0) return okAsync([])
   const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
-  const created = runScript(site, 'create a folder for displaced files', [ENTER, OPEN_STORE, ...commands])
+  const created = runScript(site, 'create a folder for the files that the restore moves aside', [
+    ENTER,
+    OPEN_STORE,
+    ...commands,
+  ])
   return created.map(() => bases.map((base) => displacedFolderIn(base, id)))
 }
 

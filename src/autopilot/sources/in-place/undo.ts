@@ -153,7 +153,7 @@ function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteStr
 
 function existing(site: RestoreSite, paths: readonly ByteString[]): Async<ReadonlySet<ByteString>> {
   const commands = paths.map((path) => `exists ${quote(path)}`)
-  return queryScript(site, 'find the displaced files', [EXISTS, ...commands]).map(
+  return queryScript(site, 'find the files that the restore moved aside', [EXISTS, ...commands]).map(
     (answers) => new Set(paths.filter((_, index) => answers[index] === 'yes')),
   )
 }

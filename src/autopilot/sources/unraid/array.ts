@@ -115,7 +115,7 @@ export function withArrayChecks(
       ...paths.map((name) => ({
         name,
         leftOut: 'it is the same folder of the share on another disk',
-        remedy: `use ${sharePath(name)} as the path, or let the mover bring these files back`,
+        remedy: `use ${sharePath(name)} as the path, or let the Unraid mover bring these files back`,
       })),
     ])
   }
@@ -127,7 +127,7 @@ export function withArrayChecks(
       const [missing] = paths.flatMap((path) => missingMount(path, state, mounted) ?? [])
       if (missing === undefined) return ok()
       return fail('refused', `nothing is mounted in ${missing}, so restored files would be lost at the next boot`, {
-        hint: 'Repair or create the pool or disk with that name, or restore with --to DIR',
+        hint: 'Repair or create the Unraid pool or disk with that name, or restore with --to DIR',
       })
     })
   }
@@ -143,7 +143,7 @@ export function withArrayChecks(
       )
     }
 
-    const hint = `Restore one of them: --in-place --path ${outer}`
+    const hint = `To restore only one of the two paths, use: --in-place --path ${outer}`
     return errAsync(
       failure('refused', `${inner} and ${outer} are the same files, so restoring both could destroy them`, {hint}),
     )

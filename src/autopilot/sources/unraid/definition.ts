@@ -143,6 +143,8 @@ export function writeDefinition({host, programs}: Server, {autostart, template}:
     const line = autostart === undefined ? '' : `${name} ${autostart.waitSeconds ?? ''}`.trim()
     yield* query(WRITE_AUTOSTART, ['sh', name, line, autostart?.after.join(' ') ?? ''], host, programs)
     const displaced = isEqual ? [] : own.map(({file}) => `${TEMPLATES}/${file}.displaced`)
-    return ok(displaced.map((path) => `the template of ${name} differed from the backup, and was moved to ${path}`))
+    return ok(
+      displaced.map((path) => `the Unraid template of ${name} differed from the backup, and was moved to ${path}`),
+    )
   })
 }

@@ -77,7 +77,7 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
       const warnings = (await files.warnings?.(service, programs)) ?? []
       const template =
         container === undefined ? undefined : await currentTemplate({host, programs}, container).unwrapOr(undefined)
-      return typeof template === 'string' ? [...warnings, `the backup has no template: ${template}`] : warnings
+      return typeof template === 'string' ? [...warnings, `the backup has no Unraid template: ${template}`] : warnings
     },
 
     prepareRestore: (service, backup, programs) =>
@@ -134,7 +134,7 @@ function fromTemplate(definition: Definition): Recreate {
       const withoutUnraid = (reason: string): Async<string[]> =>
         recreateContainers(record, images, server).map((more) => [
           ...warnings,
-          `${name} was created from Docker's record instead of its template, because ${reason}`,
+          `${name} was created from its saved Docker settings instead of its Unraid template, because ${reason}`,
           ...more,
         ])
 
@@ -144,9 +144,9 @@ function fromTemplate(definition: Definition): Recreate {
         return recreateContainers(record, images, server).map(() => warnings)
 
       if (present !== undefined && !isManaged(present.labels))
-        return withoutUnraid('Unraid would delete the current container')
+        return withoutUnraid('Unraid would delete the current container, which it does not manage')
       if (mounts.some((mount) => isAnonymousVolume(mount)))
-        return withoutUnraid('the container has an anonymous volume')
+        return withoutUnraid('the container has an anonymous volume, which Unraid would not reattach')
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)
 
@@ -157,6 +157,6 @@ function fromTemplate(definition: Definition): Recreate {
       )
       if (lost === undefined) return ok(warnings)
       yield* docker(['rm', '--force', created.value.id], server)
-      return withoutUnraid(`the template does not mount ${lost.source}`)
+      return withoutUnraid(`the Unraid template does not mount ${lost.source}`)
     })
 }

@@ -132,7 +132,9 @@ esac`
     lab.service = {...lab.service, consistency: 'pause'}
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)
-    expect(problems().join()).to.contain('cannot copy the database during a pause').and.contain('the daemon is gone')
+    expect(problems().join())
+      .to.contain('cannot copy the database while its server is paused')
+      .and.contain('the daemon is gone')
   })
 
   it('fails if the container stays paused', async () => {

@@ -368,7 +368,10 @@ describe('archive folders', () => {
     it('a swapped archive is damage, whether its unsigned manifest has the new or the old checksum', async () => {
       const receipt = await backUp()
       await succeeded(store(await lab.open('backup', {keyFile: 'other-key'}), labelOf(1), lab.payload(2)))
-      expect(await verify(receipt)).to.deep.equal({kind: 'damaged', message: `${ID} was replaced by another backup`})
+      expect(await verify(receipt)).to.deep.equal({
+        kind: 'damaged',
+        message: `${ID} was replaced by another backup with the same ID`,
+      })
       editManifest((manifest) => ({...manifest, sha256: receipt.checksum}))
       expect((await verify(receipt)).kind).to.equal('damaged')
     })

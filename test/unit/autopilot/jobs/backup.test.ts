@@ -75,7 +75,7 @@ describe('the backup job', () => {
     for (const operation of ['delete', 'list'] as const) {
       lab.primary.failures = {[operation]: 'permission'}
       const {results} = await lab.night()
-      const warnings = [`old backups were kept: cannot ${operation}`]
+      const warnings = [`old backups could not be deleted: cannot ${operation}`]
       expect(results[0]).to.have.property('value').that.deep.includes({deleted: [], warnings})
     }
 
@@ -156,7 +156,7 @@ describe('the backup job', () => {
     state.addRun('backup', 'backup', ['all'])
     state.startStep('backup', 'all')._unsafeUnwrap()
     const refused = (await restores.restore(app, order))._unsafeUnwrapErr()
-    expect(refused.message).to.contain('a backup of all, which has the same files')
+    expect(refused.message).to.contain('a backup of all, which uses the same files')
 
     state.endStep('backup', 'all', 'ok', {})
     state.startStep(restores.order(app, order), 'app')._unsafeUnwrap()

@@ -24,7 +24,7 @@ describe('the forecast for destinations', () => {
     await lab.night()
     const [opened] = findings()
     expect(opened).to.include({severity: 'notice'})
-    expect(opened?.message).to.contain('needs about 1.1 GiB, and 600 MiB are available')
+    expect(opened?.message).to.contain('needs about 1.1 GiB, but only 600 MiB are available')
     expect(opened?.nextStep).to.contain('backend: restic')
     await lab.night()
     expect(findings().map(({id}) => id)).to.deep.equal([opened?.id])

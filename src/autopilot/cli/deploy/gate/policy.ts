@@ -106,7 +106,7 @@ function testGrants(guests: Guests): NodeGrant[] {
     ...guests.grant(containers, 'list the failed systemd units of', [listFailedUnits]),
     ...guests.grant(vms, 'create test guests from the backups of', [testVmRestore(scope.vmids, TEST_POOL)]),
     {
-      text: `remove devices and scripts from ${range}`,
+      text: `remove passthrough devices and hook scripts from ${range}`,
       operations: [removeLxcLines, removePassthrough],
       scope,
       guestLines: [TEST_GUEST],

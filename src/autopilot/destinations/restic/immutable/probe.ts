@@ -30,7 +30,7 @@ type SendToObject = (method: Request['method'], body?: string) => Async<Reply>
 export function probeRepository(address: string, login: Login): Async<ProbeResult> {
   if (address.startsWith('rest:')) return probeRest(address.slice('rest:'.length), login)
   if (address.startsWith('s3:')) return probeS3(address.slice('s3:'.length), login)
-  return failAsync('not-supported', 'only rest: and s3: repositories can be tested')
+  return failAsync('not-supported', 'only rest: and s3: repositories can be tested for immutability')
 }
 
 /**

@@ -21,7 +21,11 @@ export function writeFinal(
 ): Async<{readonly record: SnapshotRecord; readonly warnings: readonly string[]}> {
   return safeTry(async function* () {
     const {label, service} = writing
-    if (stream === undefined) return fail('not-supported', `a restic repository cannot store this backup of ${service}`)
+    if (stream === undefined)
+      return fail(
+        'not-supported',
+        `a restic repository cannot store this backup of ${service}, because its data cannot be streamed`,
+      )
     const sizeBytes = yield* receipt.sizeBytes === undefined ? lengthOf(stream) : okAsync(receipt.sizeBytes)
     const hostname = label.computer ?? os.hostname()
     const planned = {hostname, paths: [streamFile(service)], time: new Date(label.time).toISOString()}

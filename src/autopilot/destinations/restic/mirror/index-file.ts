@@ -28,7 +28,7 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
   for await (const line of splitRecords(chunks, '\n')) {
     const entry = JSON.parse(line) as IndexEntry
     const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
-    if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the index has an invalid entry')
+    if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the file index has an invalid entry')
     yield entry
   }
 }

@@ -134,7 +134,7 @@ export class Mirror {
       const sha256 = entry.type === 'file' ? await saveFile(this.#incomingFile(number), entry, take) : undefined
       const json = JSON.stringify({...entry, sha256})
       metadataBytes += json.length
-      if (metadataBytes > MAX_METADATA_BYTES) throw new Error('the attributes of the files are too large')
+      if (metadataBytes > MAX_METADATA_BYTES) throw new Error('the attributes of the files are too large to store')
       fetched.set(entry.path, {json, number})
     }
 

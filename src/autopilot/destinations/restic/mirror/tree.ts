@@ -114,7 +114,8 @@ export class MirrorTree {
     if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')
     // Check for an existing file first. On a case-insensitive filesystem, `rename` would replace a name that differs
     // only in case.
-    if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined) throw new Error('two files have the same name')
+    if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined)
+      throw new Error('two files have the same name, perhaps differing only in case')
     fs.renameSync(contents, file)
     this.#setMetadata(file, entry)
   }
@@ -137,7 +138,8 @@ export class MirrorTree {
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
     const name = path.slice(prefix.length)
-    if (['', '.', '..'].includes(name) || path === INDEX_FILE) throw new Error('a file has a reserved name')
+    if (['', '.', '..'].includes(name) || path === INDEX_FILE)
+      throw new Error('a file has a reserved name that cannot be stored')
     if (!unclaimed.delete(name)) return undefined
     const file = this.#locate(path)
     const stats = fs.lstatSync(file)
@@ -183,6 +185,6 @@ export class MirrorTree {
     if (stats.mtimeMs === time * 1000) return
     fs.lutimesSync(file, time, time)
     if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000)
-      throw new Error('its filesystem does not store exact times')
+      throw new Error('its filesystem does not store exact modification times')
   }
 }

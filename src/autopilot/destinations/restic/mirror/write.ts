@@ -29,7 +29,10 @@ const OVERHEAD_BYTES = 4096
  */
 const MANY_FILES = 1000
 
-const CONTENT_MISMATCH = failure('check-failed', 'the contents that restic read differ from the fetched files')
+const CONTENT_MISMATCH = failure(
+  'check-failed',
+  'the contents that restic read differ from the fetched files of the service',
+)
 
 interface Transfer {
   readonly writing: WriteContext
@@ -221,7 +224,7 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
 
 function draftOf(mirror: Mirror, {record, warnings}: Stored): Async<Draft> {
   const listEntries = (): AsyncIterable<FileEntry> => listIndex(mirror.readIndex())
-  return tryFiles(`read the index in ${mirror.folder}`, async () => {
+  return tryFiles(`read the file index in ${mirror.folder}`, async () => {
     let sizeBytes = 0
     for await (const entry of listEntries()) sizeBytes += entry.sizeBytes ?? 0
     return {record, contents: {format: INDEXED}, sizeBytes, warnings, listEntries}

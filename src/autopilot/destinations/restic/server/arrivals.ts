@@ -34,12 +34,12 @@ export function repositoryFolder(address: string, cwd: string): Result<string, F
   if (['config', 'keys'].every((name) => fs.existsSync(path.join(folder, name)))) return ok(folder)
   if (/^[a-z][a-z\d]+:/.test(address)) {
     return fail('not-supported', `cannot determine when files were uploaded to ${withoutLogin(address)}`, {
-      hint: 'The dates inside backups can be forged. Run this command on the server, with the folder of the repository',
+      hint: 'The dates inside backups can be forged. Run this command on the backup server, with the folder of the repository',
     })
   }
 
   return fail('not-found', `no restic repository found in ${folder}`, {
-    hint: 'Use the folder that contains config, data and snapshots',
+    hint: 'Use the restic repository folder, which contains config, data and snapshots',
   })
 }
 

@@ -28,8 +28,8 @@ export function arrivedBy(
     return snapshotArrivals(folder.path).map((times) => snapshots.filter(({id}) => (times.get(id) ?? Infinity) <= time))
   const problem =
     fingerprints.length === 0
-      ? 'only the server knows which of them were uploaded before the break-in'
-      : 'the snapshots do not match --fingerprint and --before'
+      ? 'only the server knows which backups were uploaded before the break-in'
+      : 'the snapshots do not match --fingerprint and --before, so they may have been tampered with'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
     hint: `Change the login on the repository server, and run this there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
   })

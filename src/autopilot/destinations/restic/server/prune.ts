@@ -161,7 +161,7 @@ function checkFailure(failed: Failure, folder: string): Failure {
   // Treat `unreachable` as damage too, because restic retries a missing file in the same way as an unreachable server.
   if (failed.kind !== 'task-failed' && failed.kind !== 'unreachable') return failed
   const message = `nothing was deleted, because ${folder} has damaged or forged data: ${failed.message}`
-  return {kind: 'check-failed', message, hint: `For details: restic check --read-data. ${quarantineHint(folder)}`}
+  return {kind: 'check-failed', message, hint: `For details, run: restic check --read-data. ${quarantineHint(folder)}`}
 }
 
 /**

@@ -30,9 +30,9 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
     if (lacking !== undefined) {
       return fail(
         'refused',
-        `nothing in ${path.join(folder, lacking)} was uploaded by ${new Date(time).toISOString()}`,
+        `nothing in ${path.join(folder, lacking)} was uploaded by ${new Date(time).toISOString()}, so no usable repository would remain`,
         {
-          hint: 'Check the time. A repository loses its upload times if it is copied without -a, or pruned with restic itself',
+          hint: 'Check the time given in --after. A repository loses its upload times if it is copied without cp -a, or pruned with restic itself',
         },
       )
     }

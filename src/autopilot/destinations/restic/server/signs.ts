@@ -33,7 +33,9 @@ export function forgerySigns(snapshots: readonly ArrivedSnapshot[], notAfter = 0
   return [
     ...floods(sorted),
     ...sign('arrived with a date in the future', (series) => series.filter((snapshot) => isFuture(snapshot))),
-    ...sign('arrived after backups with a later date', (series) => backdated(series.filter((s) => !isFuture(s)))),
+    ...sign('arrived after backups with a later date, so they may be backdated', (series) =>
+      backdated(series.filter((s) => !isFuture(s))),
+    ),
   ]
 }
 

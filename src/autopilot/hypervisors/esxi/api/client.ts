@@ -46,7 +46,9 @@ export class Esxi {
   manager(name: Manager): Async<Ref> {
     return this.session.authenticated(this.signal, ({content}) => {
       const ref = content.find(name)?.ref
-      return new ResultAsync(Promise.resolve(ref ? ok(ref) : fail('not-supported', `${this.name} has no ${name}`)))
+      return new ResultAsync(
+        Promise.resolve(ref ? ok(ref) : fail('not-supported', `${this.name} has no ${name} in its API`)),
+      )
     })
   }
 
@@ -72,7 +74,9 @@ export class Esxi {
   task(call: SoapCall): Async<XmlNode | undefined> {
     return this.call(call)
       .andThen((task) =>
-        task ? this.awaitTask(task.ref, call.action) : fail('protocol-error', 'the ESXi host did not start a task'),
+        task
+          ? this.awaitTask(task.ref, call.action)
+          : fail('protocol-error', 'the ESXi host did not start a task for the request'),
       )
       .andThen((info) =>
         info.textAt('state') === 'success'
@@ -119,7 +123,9 @@ export class Esxi {
   /** Reads properties of one object. Fails with `not-found` if it no longer exists. */
   properties(ref: Ref, paths: readonly string[]): Async<ObjectProperties['values']> {
     return this.#retrieve(ref.type, paths, {obj: ref}).andThen(([object]) =>
-      object === undefined ? fail('not-found', `${this.name} has no ${ref.type} ${ref.id}`) : ok(object.values),
+      object === undefined
+        ? fail('not-found', `${this.name} has no ${ref.type} with the ID ${ref.id}`)
+        : ok(object.values),
     )
   }
 

@@ -53,11 +53,14 @@ function diskOf(disk: XmlNode, devices: readonly XmlNode[]): VirtualDisk {
     return {
       slot,
       file,
-      leftOut: {reason: 'it is a raw device mapping', remedy: 'back up its files from inside the guest'},
+      leftOut: {
+        reason: 'it is a raw device mapping (a physical disk)',
+        remedy: 'back up its files from inside the guest',
+      },
     }
   if (disk.textAt('backing.diskMode')?.startsWith('independent') !== true) return {slot, file}
   const reason = 'it is an independent disk, which snapshots do not freeze'
-  return {slot, file, leftOut: {reason, remedy: 'change its disk mode to Dependent'}}
+  return {slot, file, leftOut: {reason, remedy: 'change its disk mode to Dependent in the ESXi Host Client'}}
 }
 
 function busOf(controllerType: string): string {

@@ -58,7 +58,9 @@ export function createSnapshot(
   return esxi
     .task({action: `take a snapshot of ${vm.name}`, method: 'CreateSnapshot_Task', target: vm.ref, parameters})
     .andThen((created) =>
-      created ? ok({ref: created.ref, name}) : fail('protocol-error', `${esxi.name} did not return the new snapshot`),
+      created
+        ? ok({ref: created.ref, name})
+        : fail('protocol-error', `${esxi.name} did not return the ID of the new snapshot`),
     )
 }
 

@@ -50,7 +50,7 @@ export function listVms(esxi: Esxi): Async<Inventory> {
 export function refresh(esxi: Esxi, {name, ref}: Pick<Vm, 'name' | 'ref'>): Async<Vm> {
   return esxi.properties(ref, PROPERTIES).andThen((values) => {
     const vm = vmOf({ref, values})
-    return vm === undefined ? fail('not-found', `${esxi.name} reports ${name} as invalid`) : ok(vm)
+    return vm === undefined ? fail('not-found', `${esxi.name} reports the VM ${name} as invalid`) : ok(vm)
   })
 }
 
@@ -89,7 +89,9 @@ export function selectVm({vms}: Inventory, {host, uuid, vm}: EsxiVmSettings): Re
   const list = candidates.map((other) => `${formatPath(other.vmx)} (uuid ${other.uuid})`).join(', ')
   return fail('ambiguous-name', `${host.name} has several VMs that match ${vm}: ${list}`, {
     hint:
-      uuid === undefined ? 'Set the uuid of the service' : 'Give the VMs different names, and set vm to one of them',
+      uuid === undefined
+        ? 'Set the uuid of the service in the config file'
+        : 'Give the VMs different names, and set "vm" in the config file to one of the names',
   })
 }
 
@@ -103,7 +105,7 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): Async<Vm> {
     const namesake = inventory.vms.find((other) => other.name === name)
     if (namesake !== undefined)
       return fail('not-found', `${name} on ${esxi.name} is not the VM with the uuid ${uuid}`, {
-        hint: `If it replaces the configured VM, set uuid: ${namesake.uuid}`,
+        hint: `If that VM replaces the configured VM, set uuid: ${namesake.uuid}`,
       })
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
     const invalid = inventory.invalid.join(', ')
@@ -171,7 +173,8 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): Async<Vm
       target: VM_FOLDER,
       parameters,
     })
-    if (created === undefined) return fail('protocol-error', `${esxi.name} did not return the registered VM`)
+    if (created === undefined)
+      return fail('protocol-error', `${esxi.name} did not return the ID of the newly registered VM`)
     const vm = await refresh(esxi, {name, ref: created.ref})
     if (vm.isErr() && vm.error.kind === 'not-found') await unregister(esxi, {name, ref: created.ref})
     return vm

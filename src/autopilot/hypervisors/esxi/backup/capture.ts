@@ -18,7 +18,7 @@ import {removeOwnSnapshots, takeSnapshot} from './own-snapshots.js'
 import {PendingStart} from './pending-start.js'
 import {archiveStream, readConfiguration, readDisks} from './read-vm.js'
 
-const NEEDS_KEYS = 'it is encrypted or has a virtual TPM, and the keys are not in its files'
+const NEEDS_KEYS = 'it is encrypted or has a virtual TPM, and the encryption keys are not in its files'
 export const PASSTHROUGH_HINT = 'Set backup_mode: shutdown'
 const THAW_MS = 120_000
 const THAW_PAUSE_MS = 5000
@@ -135,7 +135,10 @@ function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthro
 
 function explainLock(failed: Failure, {isRunning}: Vm): Failure {
   if (failed.kind !== 'locked' || failed.hint !== undefined || !isRunning) return failed
-  return {...failed, hint: 'Some ESXi versions lock even the frozen disks of a running VM. Set backup_mode: shutdown'}
+  return {
+    ...failed,
+    hint: 'Some ESXi versions lock the disks of a running VM even after a snapshot. Set backup_mode: shutdown',
+  }
 }
 
 function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | undefined): Failure {
@@ -175,5 +178,7 @@ async function checkThawed(context: Context): Promise<Failure | undefined> {
   }
   const deadline = timing.now() + THAW_MS
   await until<boolean>(check, {clock: timing, deadline, late: () => false, pauseMs: THAW_PAUSE_MS, signal})
-  return problem === undefined ? undefined : failure('check-failed', `the VM is unhealthy after quiescing: ${problem}`)
+  return problem === undefined
+    ? undefined
+    : failure('check-failed', `the VM is unhealthy after quiescing (freezing its filesystems): ${problem}`)
 }

@@ -65,7 +65,7 @@ export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<
       if (owner === ownerOf(context) || isFinishedRun(run)) yield* removeSnapshot(esxi, vm, snapshot)
       else
         warnings.push(
-          `${vm.name} has the snapshot ${snapshot.name} of another backup. If that backup has ended, delete the snapshot`,
+          `${vm.name} has the snapshot ${snapshot.name} of another backup run. If that run has ended, delete the snapshot`,
         )
     }
 

@@ -53,7 +53,7 @@ export function readDisks(
     const [inFile, onHost] = [vmx.diskSlots(), disks.map(({slot}) => slot)].map((slots) => slots.toSorted().join(', '))
     if (inFile !== onHost)
       return fail('conflict', `the .vmx file has the disks [${inFile}], but ${esxi.name} reports [${onHost}]`, {
-        hint: 'If the VM was being changed, run the backup again',
+        hint: 'If the VM was being reconfigured, run the backup again',
       })
     const chains: SavedDisk<HostLayer>[] = []
     for (const disk of disks) if (disk.leftOut === undefined) chains.push(yield* readChain(esxi, disk, datastores))

@@ -110,7 +110,7 @@ export function readArchive<T>({stream}: Payload, use: (saved: SavedVm, read: Re
       const {value} = await entries.next()
       const {path, size = 0, type} = value?.entry ?? {}
       if (value === undefined || path !== `/${name}` || type !== 'file') throw new Error(`${name} is missing`)
-      if (size > maxBytes) throw new Error(`${name} is too large`)
+      if (size > maxBytes) throw new Error(`${name} is too large to read`)
       return value
     }
     async function* readLayer({descriptor, sizeBytes}: Layer): Pieces {
@@ -125,7 +125,9 @@ export function readArchive<T>({stream}: Payload, use: (saved: SavedVm, read: Re
     const used = await saved.asyncAndThen((vm) => use(vm, readLayer))
     if (used.isErr()) return used
     const end = await ResultAsync.fromPromise(entries.next(), malformed)
-    return end.andThen(({done}) => (done === true ? used : err(malformed(new Error('the archive has unknown files')))))
+    return end.andThen(({done}) =>
+      done === true ? used : err(malformed(new Error('the archive has unknown files that its manifest does not list'))),
+    )
   }
 
   const read = async (): Promise<Result<T, Failure>> => {
@@ -159,14 +161,14 @@ async function readSavedVm(next: NextEntry): Promise<SavedVm> {
   const disks: SavedDisk[] = []
   for (const disk of parsed.data.disks) {
     const {layerBytes, slot} = disk
-    if (disks.some((other) => other.slot === slot)) throw new Error(`the manifest lists ${slot} twice`)
+    if (disks.some((other) => other.slot === slot)) throw new Error(`the manifest lists the disk ${slot} twice`)
     const layers: Layer[] = []
     for (const [index, sizeBytes] of layerBytes.entries()) {
       const name = descriptorName(slot, index)
       const descriptor = parseDescriptor((await readSmall(name)).toString())
       if (descriptor.isErr()) throw new Error(`${name}: ${descriptor.error}`)
       if ((index === 0) !== (descriptor.value.type === 'VMFS'))
-        throw new Error(`${name} does not match its snapshot chain`)
+        throw new Error(`the disk file ${name} does not match its snapshot chain`)
       layers.push(layerOf(slot, index, descriptor.value, sizeBytes))
     }
 

@@ -160,7 +160,7 @@ function asComplete(failed: Failure): RestoreFailure {
  * again, because the path of its `.vmx` file is no longer known.
  */
 function withoutOriginal(failed: Failure): RestoreFailure {
-  const message = `${failed.message}. The original is no longer registered, but its files are unchanged`
+  const message = `${failed.message}. The original VM is no longer registered, but its files are unchanged`
   return {
     hint: 'To get the original VM back, register its .vmx file in the ESXi Host Client',
     ...failed,
@@ -186,7 +186,7 @@ function replacedVmNotes(
       notes.push('any disk that was added after the backup exists only in the files of the replaced VM')
     for (const {file, leftOut, slot} of disks) {
       if (file !== undefined && leftOut !== undefined)
-        notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot}`)
+        notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot} to the restored VM`)
     }
 
     for (const {file, slot} of formerDisks) {

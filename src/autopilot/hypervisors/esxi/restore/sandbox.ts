@@ -77,7 +77,9 @@ function testGuest(context: Context, folder: string, expectsTools: boolean): Tes
     listVms(client).map(({vms}) => vms.filter(({vmx}) => vmx.path.startsWith(`${folder}/`)))
   const withVm = <T>(work: (vm: Vm) => Async<T>): Async<T> =>
     inSession(context, () =>
-      registered(esxi).andThen(([vm]) => (vm ? work(vm) : fail('not-found', `${folder} is not registered`))),
+      registered(esxi).andThen(([vm]) =>
+        vm ? work(vm) : fail('not-found', `the test VM in ${folder} is not registered`),
+      ),
     )
 
   return {
@@ -115,7 +117,7 @@ function checkIsolated(esxi: Esxi, vm: Vm, folder: string): Async<void> {
 }
 
 function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): Async<string> {
-  const late = 'VMware Tools have not started within 10 minutes, although they ran in the original'
+  const late = 'VMware Tools have not started within 10 minutes, although they ran in the original VM'
   const poll = (): Async<string | undefined> =>
     refresh(esxi, vm).andThen(({hasTools, isRunning}) => {
       if (!isRunning) return fail('check-failed', 'the VM stopped after it was started')

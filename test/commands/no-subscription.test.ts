@@ -16,7 +16,7 @@ describe('proxmox node no-subscription', () => {
         const standard: {handle: string; status: number | null}[] = listed['standard-repos']
         const enabled = standard.filter(({status}) => status === 1).map(({handle}) => handle)
         expect(enabled).to.deep.equal(['no-subscription', `${ceph}-no-subscription`])
-        expect(await run('doctor --json')).not.to.contain('updates fail')
+        expect(await run('doctor --json')).not.to.contain('package repository needs a subscription')
 
         cluster.requests.length = 0
         await run('proxmox node no-subscription')

@@ -118,7 +118,7 @@ describe('doctor findings while the autopilot runs', () => {
     expect(await news()).to.deep.equal([
       `cluster_problem ${guests}: no backup`,
       `cluster_problem ${guests}: not in a backup job`,
-      'cluster_problem pve1, pve2, pve3: updates fail',
+      'cluster_problem pve1, pve2, pve3: package repository needs a subscription',
     ])
     expect(await news()).to.deep.equal([])
     await run('proxmox', 'job', 'create', '--all', '--storage', 'nas', '--schedule', '02:00')

@@ -121,7 +121,7 @@ describe('controls of the dashboard', () => {
       await selectOldest(page)
       await page.fill('[name=to]', folder)
       await showPlan(page)
-      await press(page, 'Restore a copy')
+      await press(page, 'Restore to a folder')
       await finished(page)
       expect(fs.readFileSync(path.join(folder, note), 'utf8')).to.equal('oldest')
     })
@@ -131,7 +131,7 @@ describe('controls of the dashboard', () => {
       const name = `dns-${hasScripts}`
       await page.fill('[name=as]', name)
       await showPlan(page)
-      await press(page, 'Restore a copy')
+      await press(page, 'Restore as a new guest')
       await finished(page)
       const guests = [...cluster.simulator.world.store.of('guests').values()]
       expect(guests.map(({config}) => config['hostname'])).to.include(name)
@@ -231,7 +231,7 @@ describe('controls of the dashboard', () => {
     expect(await page.isVisible('pre')).to.equal(false)
     await page.fill('[name=to]', 'elsewhere')
     await page.waitForSelector(`pre:has-text("${home}/elsewhere")`)
-    expect(await page.isEnabled('button:text("Restore a copy")')).to.equal(true)
+    expect(await page.isEnabled('button:text("Restore to a folder")')).to.equal(true)
   })
 
   it('refuses a restore test, but restores the backup that was shown, if a newer backup has appeared', async () => {

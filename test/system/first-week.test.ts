@@ -163,13 +163,14 @@ for (const viewport of [PHONE, DESKTOP]) {
         ['Encrypt the copies'],
         ['Destination name'],
       ])
-      await user.runs('homelab autopilot backup copy')
-      await user.runs('homelab autopilot add alert', [
+      await user.runs('homelab autopilot logs')
+      const added = await user.runs('homelab autopilot add alert', [
         ['How do you want to get alerts', DOWN],
         ['ntfy server', phone.url],
         ['Access token'],
         ['A test alert was sent'],
       ])
+      expect(added).to.contain('homelab autopilot serve --listen 0.0.0.0:8417')
       expect(phone.alerts[0]?.priority).to.be.below(NTFY_HIGH)
     }
 
@@ -224,7 +225,11 @@ for (const viewport of [PHONE, DESKTOP]) {
       await restoreHeldBackup(page)
       for (const name of PHOTOS) expect(fs.readFileSync(path.join(trip, name), 'utf8')).to.equal(`photo ${name}`)
 
-      await user.runs('homelab autopilot backup run photos')
+      await openPage(page, 'Overview')
+      expect(await page.innerText('main')).to.contain('The files were restored')
+      await Promise.all([page.waitForEvent('load'), page.getByRole('link', {name: 'Back up now'}).click()])
+      await page.getByRole('button', {name: 'Back up'}).click()
+      await page.waitForSelector('[role=status] >> text=1 ok')
       await openPage(page, 'Overview')
       expect(await page.innerText('main'))
         .to.contain('usb')

@@ -109,7 +109,12 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         })
       }),
     },
-    restore: {label: 'Restore a copy', ...restore(false)},
+    restore: {
+      label: 'Restore to a folder',
+      labelFor: (service) =>
+        installed.drivers.source(service).capabilities.asNewGuest ? 'Restore as a new guest' : undefined,
+      ...restore(false),
+    },
     'restore-in-place': {label: 'Restore in place', isDestructive: true, ...restore(true)},
     start: {label: 'Start', ...power('start')},
     stop: {label: 'Stop', isDestructive: true, ...power('stop')},

@@ -10,6 +10,7 @@ import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
 import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
+import {findPath} from '../browse/listing.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreResult} from '../catalog/restorer.js'
 import {backupWarnings, type Backup} from '../catalog/selection.js'
@@ -79,7 +80,7 @@ export async function chosenBackup(context: BackupCommand): Promise<Backup> {
  * wants. So if an older backup was kept because of suspected data loss, that one is offered too.
  * @param mayAsk false to use the newest backup with a warning, even on a terminal
  */
-export async function backupToRestore(context: BackupCommand, mayAsk: boolean): Promise<Backup> {
+export async function backupToRestore(context: RestoreCommand, mayAsk: boolean): Promise<Backup> {
   const {autopilot, command, flags, service} = context
   const newest = await chosenBackup(context)
   if (flags.backup !== undefined || flags.before !== undefined) return newest
@@ -95,7 +96,8 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
     command.note(`newest backup: ${datedId(newest)}`)
     command.note(`held backup:   ${datedId(backup)}`)
     const question = 'Restore the held backup, from before the data changed?'
-    if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
+    const suggested = (await lacksPath(context, newest)) && !(await lacksPath(context, backup))
+    if (!(await command.unwrap(command.prompt.confirm(question, '--backup', suggested)))) continue
     // If `--from` names a destination, look up the backup there by its time, because its ID differs from one
     // destination to the next.
     const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
@@ -103,6 +105,13 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
   }
 
   return newest
+}
+
+/** True if `--path` names a file or folder that is not in the backup. */
+async function lacksPath({autopilot, flags, service}: RestoreCommand, backup: Backup): Promise<boolean> {
+  if (flags.path === undefined) return false
+  const found = await findPath(autopilot, service, backup, {wanted: flags.path})
+  return found.isErr() && found.error.kind === 'not-found'
 }
 
 async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {

@@ -8,6 +8,7 @@ import type {Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Programs} from '../programs/program.js'
 import {systemdUnit} from '../programs/systemd-unit.js'
+import {LISTEN_ON_NETWORK} from './serve.js'
 
 const NAME = 'homelab-autopilot'
 /** Environment variables that are copied to the unit, so that the daemon finds the same files. */
@@ -24,6 +25,8 @@ export interface Unit {
   readonly text: string
   /** Commands that start the service. */
   readonly next: readonly string[]
+  /** The command that restarts the service if it is running. */
+  readonly restart: string
 }
 
 /**
@@ -58,6 +61,7 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
       },
       ...(isRoot && {user: 'root'}),
     }),
+    restart: `${control} try-restart ${NAME}`,
     next: [`${control} daemon-reload`, `${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
   }
 }
@@ -100,6 +104,17 @@ export async function startUnit(
   return ok(
     `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${reason}). To fix that: ${fix}`,
   )
+}
+
+/**
+ * Returns the command that lets a phone open the dashboard and the links in alerts.
+ * @param fileWords the flag `--file FILE`, or an empty text
+ */
+export function phoneAccessText(environment: AppEnvironment, fileWords: string): string {
+  const step = fs.existsSync(unitFor([], environment).file)
+    ? 'run: homelab autopilot install --start'
+    : 'stop the daemon and run: homelab autopilot serve'
+  return `only this machine can open the dashboard and the links in alerts. To open them on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`
 }
 
 /**

@@ -85,7 +85,7 @@ function targetOf(form: Form, {asNewGuest}: RestoreCapabilities, defaultName: st
   if (form.inPlace) return {target: {inPlace: true}, flags: ['--in-place'], fields: []}
   if (asNewGuest) {
     const {as = defaultName} = form
-    const fields = [{name: 'as', label: 'Name of the copy', value: as}]
+    const fields = [{name: 'as', label: 'Name of the new guest', value: as}]
     if (as === '') return {target: {inPlace: false}, flags: [], fields}
     return {target: {inPlace: false, as}, flags: ['--as', as], fields}
   }

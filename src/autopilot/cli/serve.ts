@@ -16,6 +16,9 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|::1)$/i
 /** File name of the dashboard's self-signed certificate in the state folder. */
 export const CERTIFICATE_FILE = 'dashboard-cert.pem'
 
+/** The flag that lets other devices, such as a phone, open the dashboard. */
+export const LISTEN_ON_NETWORK = '--listen 0.0.0.0:8417'
+
 export const serveFlags = {
   listen: Flags.custom<string>({
     async parse(text) {
@@ -57,6 +60,11 @@ export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 export function usesTls(flags: ServeFlags): boolean {
   const isOnNetwork = !LOOPBACK.test(addressOf(flags.listen).host)
   return flags['tls-cert'] !== undefined || ((flags.tls as boolean | undefined) ?? isOnNetwork)
+}
+
+/** True if only this machine can open the URL. */
+export function isLoopbackUrl(url: string): boolean {
+  return LOOPBACK.test(URL.parse(url)?.hostname.replaceAll(/[[\]]/g, '') ?? '')
 }
 
 /** Converts the `serve` flags back to arguments, with absolute paths so that they work from any directory. */

@@ -57,7 +57,7 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     if (action?.fits(service) !== true) return fail('not-found', `${name} has no action "${wanted}"`)
     const plan = await action.plan(service, chosen)
     return plan.map((found) => ({
-      action,
+      action: {...action, label: action.labelFor?.(service) ?? action.label},
       plan: found,
       digest: digestOf(found, service, access.credentials.signingKey()),
     }))

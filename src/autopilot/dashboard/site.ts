@@ -31,6 +31,8 @@ export interface Access {
 export interface Action {
   /** Text of the action's button, such as `Back up`. */
   readonly label: string
+  /** Overrides the label for some services. */
+  labelFor?(service: ServiceSettings): string | undefined
   /** True if the action replaces data or interrupts the service. Its buttons are red. */
   readonly isDestructive?: boolean
   fits(service: ServiceSettings): boolean

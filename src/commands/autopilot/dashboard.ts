@@ -1,5 +1,7 @@
 import {dashboardLogin} from '../../autopilot/cli/access/login-link.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {phoneAccessText} from '../../autopilot/cli/install.js'
+import {isLoopbackUrl} from '../../autopilot/cli/serve.js'
 import {LOGIN_LINK_MINUTES} from '../../autopilot/dashboard/access/login-codes.js'
 
 export default class AutopilotDashboard extends AutopilotCommand {
@@ -21,10 +23,7 @@ export default class AutopilotDashboard extends AutopilotCommand {
     const others = login.addresses.filter((address) => address !== login.url)
     if (others.length > 0) this.note(`the dashboard also listens on ${others.join(', ')}`)
     if (login.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${login.fingerprint}`)
-    if (/^https?:\/\/127\./.test(login.url) && others.length === 0)
-      this.note(
-        'only this machine can open the dashboard. For your phone, see --listen in: homelab autopilot serve --help',
-      )
+    if (isLoopbackUrl(login.url) && others.length === 0) this.note(phoneAccessText(this.environment, this.fileWords))
     this.note(`open this link within ${LOGIN_LINK_MINUTES} minutes; it works once:`)
     return this.present(login, {text: login.loginUrl})
   }

@@ -32,7 +32,7 @@ export default class AutopilotInstall extends AutopilotCommand {
     const {file} = await this.fileSettings()
     const serve = ['autopilot', 'serve', '--file', file, ...serveArguments(flags, this.runtime.cwd)]
     const unit = unitFor([...ownProgram(this.config.root), ...serve], this.environment)
-    const {next, text} = unit
+    const {text} = unit
     if (flags['dry-run'])
       return this.present({dryRun: true, unit: unit.file, text}, {text: `would write ${unit.file}:\n\n${text}`})
     const programs = new Programs(programEnvironment(this.runtime.env), this.signal)
@@ -42,7 +42,9 @@ export default class AutopilotInstall extends AutopilotCommand {
       })
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
-    const warning = flags.start ? this.unwrap(await startUnit(unit, programs, this.environment)) : undefined
+    // A running service keeps its old flags until it restarts, which must follow the reload of its unit.
+    const next = previous === undefined ? unit.next : unit.next.toSpliced(1, 0, unit.restart)
+    const warning = flags.start ? this.unwrap(await startUnit({...unit, next}, programs, this.environment)) : undefined
     if (warning !== undefined) {
       await this.warning(warning)
       this.endWith(EXIT_CODES.partial)

@@ -196,8 +196,8 @@ export function updateFindings(all: readonly NodeSources[]): Diagnosis[] {
     {
       severity: 'warning',
       subject: nodes.join(', '),
-      message: 'updates fail',
-      evidence: 'enterprise repository without a subscription',
+      message: 'package repository needs a subscription',
+      evidence: 'apt cannot use the Proxmox VE enterprise repository',
       fix: proxmox('node', 'no-subscription', ...nodes),
     },
   ]

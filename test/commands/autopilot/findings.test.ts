@@ -124,6 +124,10 @@ describe('autopilot findings', () => {
       await restore('newest', ['n'])
       expect((await restore('unasked', [], '--yes')).stderr).to.contain('restoring the newest backup')
       expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], ['a.jpg']])
+      // Enter accepts the held backup only for a file that the newest backup lacks.
+      await restore('lost', [''], '--path', PHOTOS[1]!)
+      expect(fs.readdirSync(at('lost'))).to.deep.equal([PHOTOS[1]])
+      expect((await restore('kept', [''], '--path', 'a.jpg')).stderr).to.contain('(y/N)')
     } finally {
       await cluster.stop()
     }

@@ -293,6 +293,8 @@ describe('autopilot install', () => {
           `loginctl show-user ${uid} --property=Linger`,
         ],
       ])
+      await runCommand(['autopilot', 'install', '--start', '--listen', '0.0.0.0:8417'], options)
+      expect(home.read('called')).to.match(/daemon-reload\n.*try-restart homelab-autopilot\n.*enable --now/)
     } finally {
       home.remove()
     }

@@ -25,6 +25,7 @@ import {capacityLine} from './backend.js'
 import type {ChoiceFlags, Topic} from './choices.js'
 import {DiscoveryCommand} from './discovery-command.js'
 import {newOnHosts} from './new-on-hosts.js'
+import {phoneAccessText} from '../install.js'
 import {nextSteps} from './next-steps.js'
 import {spaceFor, type ClusterFacts} from './space.js'
 import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
@@ -272,7 +273,9 @@ export abstract class InitCommand extends DiscoveryCommand {
     const proof = await runStartPlan(setup, plan)
     const isRunning = autopilot.state.daemons.find(file) !== undefined || this.deploymentRecord() !== undefined
     const steps = nextSteps(settings, {...plan, isRunning}, fileWords)
-    const text = [summary, ...proof.lines, '', ...steps].join('\n')
+    const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
+    const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment, fileWords)] : []
+    const text = [summary, ...proof.lines, ...phone, '', ...steps].join('\n')
     if (plan.daemon === 'serve') {
       this.note(`${text}\n`)
       await this.handOver('autopilot:serve', fileArgs)

@@ -9,6 +9,7 @@ import {Ago, State, TextWithCommands} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
 
 const MAX_EXPANDED = 3
+const RESTORED = 'The files were restored from that backup. The next backup closes this finding if nothing is missing.'
 
 export interface OpenFinding {
   readonly finding: FindingStatus
@@ -75,8 +76,10 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
   const tone = severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
+  const isRestored = held !== undefined && held.id === service.restoredBackup
+  const advice = isRestored ? [RESTORED, ...nextSteps.slice(1)] : nextSteps
   // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
-  const steps = canAct() ? nextSteps.slice(0, 1) : nextSteps
+  const steps = canAct() ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name
   return (
     <li id={`finding-${id}`} class={tone}>
@@ -101,7 +104,12 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
         </p>
       ))}
       <p class="actions">
-        {canAct() && held !== undefined && (
+        {canAct() && isRestored && (
+          <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'backup')}>
+            Back up now
+          </a>
+        )}
+        {canAct() && held !== undefined && !isRestored && (
           <>
             <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'restore', {backup: held.id})}>
               Restore the held backup

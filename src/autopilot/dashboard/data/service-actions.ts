@@ -14,18 +14,18 @@ export interface OfferedAction {
 /** Returns the actions that apply to a service in its current state, the primary action first. */
 export function offeredActions(autopilot: Autopilot, actions: Site['actions'], view: ServiceView): OfferedAction[] {
   const service = autopilot.settings.services.find(({name}) => name === view.name)
+  if (service === undefined) return []
   const applies = applicability(autopilot, view)
-  const offered = Object.entries(actions).filter(
-    ([name, action]) => service !== undefined && action.fits(service) && (applies[name] ?? true),
-  )
+  const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
   // Highlight no button here if data loss is suspected. The main action is then to restore an older backup, and that
   // button is shown next to the warning.
   const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
   const primary = preferred.find((name) => offered.some(([other]) => other === name))
-  const buttons = offered.map(([name, {isDestructive, label}]): OfferedAction => {
+  const buttons = offered.map(([name, action]): OfferedAction => {
+    const label = action.labelFor?.(service) ?? action.label
     if (name === 'mute' && view.mutedUntil !== undefined)
       return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
-    return {name, label, style: name === primary ? 'primary' : isDestructive ? 'danger' : 'secondary'}
+    return {name, label, style: name === primary ? 'primary' : action.isDestructive ? 'danger' : 'secondary'}
   })
   const order = ['primary', 'secondary', 'danger']
   return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))

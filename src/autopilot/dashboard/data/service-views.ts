@@ -7,6 +7,7 @@ import {serviceHost} from '../../settings/location.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 import {withConfigFile} from '../../settings/suggested-commands.js'
 import {isInCluster, primaryTarget} from '../../settings/target.js'
+import type {RestoredFiles} from '../../sources/restore-files.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
 
@@ -33,6 +34,8 @@ export interface ServiceContext {
   readonly scannedAt: number | undefined
   /** For each unresolved backup problem, by its ID, the backup that is kept from deletion and can be restored. */
   readonly held: ReadonlyMap<string, Backup>
+  /** ID of the backup that all files were restored from in place, if the service has not been backed up since. */
+  readonly restoredBackup: string | undefined
 }
 
 export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
@@ -71,8 +74,18 @@ export function serviceViews<Row extends ServiceRow>(
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
+      restoredBackup: hasHolds ? restoredBackup(autopilot, row.name) : undefined,
     }
   })
+}
+
+function restoredBackup({state}: Autopilot, service: string): string | undefined {
+  const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
+  const {backup, path, target, undone} = result as Partial<RestoredFiles>
+  const isFullRestore = outcome === 'ok' && target === '/' && path === undefined && undone === undefined
+  const lastBackup = state.lastStep(service, 'backup')
+  const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
+  return isFullRestore && !isBackedUp ? backup : undefined
 }
 
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {

@@ -7,7 +7,7 @@ import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
 
 /**
- * Texts for the dashboard's two restore pages: "restore a copy" and "restore in place". Each has an explanation and a
+ * Texts for the dashboard's two restore pages: to a new folder or guest, and in place. Each has an explanation and a
  * link to the other page.
  */
 const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
@@ -19,7 +19,7 @@ const RESTORES = dictionary<{readonly effect: string; readonly other: string; re
   'restore-in-place': {
     effect: 'The backup replaces the current data.',
     other: 'restore',
-    link: 'Restore a copy instead',
+    link: 'Restore without overwriting instead',
   },
 })
 

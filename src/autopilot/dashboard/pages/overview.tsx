@@ -30,7 +30,7 @@ export function OverviewPage(props: OverviewProps) {
   const findings = openFindings(services)
   const shown = filterServices(filter, services)
   const [tone, title] = headline(services, causes, findings.length)
-  const warnings = infrastructure.filter(({state}) => state === 'warning').length
+  const hasWarnings = infrastructure.some(({state}) => state === 'warning')
   return (
     <Page title="Overview" section="/">
       <h1 class="headline">
@@ -45,10 +45,10 @@ export function OverviewPage(props: OverviewProps) {
         ) : (
           protectionSummary(services)
         )}
-        {warnings > 0 && (
+        {hasWarnings && (
           <>
             {' · '}
-            <a href="#infrastructure">{counted(warnings, 'infrastructure warning')}</a>
+            <a href="#infrastructure">See infrastructure warnings</a>
           </>
         )}
       </p>

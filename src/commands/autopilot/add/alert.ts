@@ -13,7 +13,10 @@ import {
   settingsOf,
   type Kind,
 } from '../../../autopilot/cli/add/setting-flags.js'
+import {phoneAccessText} from '../../../autopilot/cli/install.js'
+import {isLoopbackUrl} from '../../../autopilot/cli/serve.js'
 import type {Fields} from '../../../autopilot/services/kind.js'
+import {dashboardBaseUrl} from '../../../autopilot/state/daemons.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -92,6 +95,8 @@ export default class AutopilotAddAlert extends AddCommand {
       next: ['send another test alert', `notify ${name}`],
     }
     const result = await this.add(addition, flags)
+    if (!flags['dry-run'] && isLoopbackUrl(dashboardBaseUrl(await this.open()) ?? ''))
+      this.note(phoneAccessText(this.environment, this.fileWords))
     const topicFile = newTopic && this.savedSecrets['url']
     if (topicFile !== undefined) this.note(`the URL of your ntfy topic is in ${topicFile}`)
     return result

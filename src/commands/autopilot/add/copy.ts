@@ -65,7 +65,7 @@ export default class AutopilotAddCopy extends AddCommand {
         ? undefined
         : await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
     const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
-    const {settings, state} = await this.open()
+    const {settings} = await this.open()
     const backedUp = settings.services.filter(({backup}) => backup)
     const services = flags.service === undefined ? backedUp : await this.named(backedUp, flags.service)
     const options = defined({
@@ -91,8 +91,6 @@ export default class AutopilotAddCopy extends AddCommand {
       next: await this.nextStep(name, services),
     }
     const result = await this.add(addition, flags)
-    if (!flags['dry-run'] && state.daemons.find(settings.file) !== undefined)
-      this.note('the running daemon also starts copying within a minute. To follow it: homelab autopilot logs')
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
     generated?.remove()
@@ -100,10 +98,12 @@ export default class AutopilotAddCopy extends AddCommand {
     return result
   }
 
-  /** `backup copy` fails for a service that has no backup yet, while `backup run` also makes the copies. */
+  /** Avoids `backup copy` where it would fail: a service has no backup yet, or the daemon is making the same copy. */
   private async nextStep(name: string, services: readonly ServiceSettings[]): Promise<Addition['next']> {
-    const {catalog} = await this.open()
+    const {catalog, settings, state} = await this.open()
     const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
-    return hasBackups ? ['copy your backups now', `backup copy --to ${name}`] : ['back up and copy now', 'backup run']
+    if (!hasBackups) return ['back up and copy now', 'backup run']
+    if (state.daemons.find(settings.file) === undefined) return ['copy your backups now', `backup copy --to ${name}`]
+    return ['see the copies that the daemon starts within a minute', 'logs']
   }
 }

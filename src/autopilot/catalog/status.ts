@@ -55,6 +55,8 @@ export interface ServiceStatus {
   readonly checkedAt?: string
   /** The most urgent reason why the state is not `ok`. */
   readonly problem?: string
+  /** Why the backup is `unknown`. Set only if `problem` describes something more urgent. */
+  readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
 }
 
@@ -121,12 +123,11 @@ export function serviceStatus(
       backup === 'missing' ? lostPrimary(copies) : undefined,
       copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unknown')?.problem,
     ].filter((problem) => problem !== undefined)
-    const doubts = [
-      backup === 'unknown' ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}` : undefined,
-      copies.find((copy) => copy.state === 'unknown')?.problem,
-    ].filter((doubt) => doubt !== undefined)
+    const backupDoubt =
+      backup === 'unknown' ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}` : undefined
+    const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unknown')?.problem
     const isProblem = problems.length > 0 || backup === 'missing' || backup === 'stale'
-    const isCertain = doubts.length === 0 ? 'ok' : 'unknown'
+    const isCertain = doubt === undefined ? 'ok' : 'unknown'
 
     return {
       name,
@@ -154,7 +155,8 @@ export function serviceStatus(
         health: health?.state,
         checkedAt: health && iso(health.checkedAt),
         guest: service.guestName,
-        problem: problems[0] ?? doubts[0],
+        problem: problems[0] ?? doubt,
+        backupDoubt: problems.length > 0 ? backupDoubt : undefined,
         copies: nonEmpty(copies),
       }),
     }

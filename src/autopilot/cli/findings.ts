@@ -143,3 +143,8 @@ export async function reportUnprotected(
     )
   }
 }
+
+/** Returns a service's problem as shown to users, with the reason for an `unknown` backup. */
+export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
+  return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
+}

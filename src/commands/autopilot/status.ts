@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/catalog/survival.js'
-import {notTestableLines, openFindingLines, statusReminders} from '../../autopilot/cli/findings.js'
+import {notTestableLines, openFindingLines, problemText, statusReminders} from '../../autopilot/cli/findings.js'
 import {reviewRestoreAccess} from '../../autopilot/jobs/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
@@ -100,7 +100,7 @@ export default class AutopilotStatus extends AutopilotCommand {
           format: (copies) =>
             (copies as readonly CopyStatus[]).map(({place, state}) => `${place}: ${state}`).join(', '),
         },
-        {key: 'problem', isText: true, isFootnote: true},
+        {key: 'problem', isText: true, isFootnote: true, format: (_problem, row) => problemText(row)},
       ],
       empty: 'no services in the config file. To add one: homelab autopilot add folder',
     })

@@ -240,6 +240,24 @@ describe('guest backups on a simulated Proxmox storage', () => {
       expect((await list(scratch, {known: [receipt]})).replicas).to.deep.equal([])
     })
 
+    it('lists and deletes local backups while another node is offline, unless a backup may be on that node', async () => {
+      lab.backup = {...lab.backup, storage: 'local'}
+      const {receipt} = await lab.backUp(scratch)
+      const {faults, world} = lab.cluster.simulator
+      await faults.add({
+        kind: 'node-offline',
+        node: world.store.of('guests').get(103)!.node === 'pve2' ? 'pve3' : 'pve2',
+      })
+      expect(await owners(scratch, {known: [receipt]})).to.deep.equal(['own'])
+
+      const destination = await lab.open(scratch)
+      const beforeMigration = {...receipt, id: 'local:backup/vzdump-qemu-103-2020_01_01-00_00_00.vma.zst'}
+      for (const known of [[receipt, beforeMigration], []])
+        expect((await destination.list({known}))._unsafeUnwrapErr().message).to.contain('the node is offline')
+      expect((await destination.delete([beforeMigration])).isErr()).to.equal(true)
+      expect((await destination.delete([receipt])).isOk()).to.equal(true)
+    })
+
     for (const outage of ['node', 'storage'] as const) {
       it(`reports an offline ${outage} as unreachable, not as missing backups`, async () => {
         lab.backup = {...lab.backup, storage: 'local'}

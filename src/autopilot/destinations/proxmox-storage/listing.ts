@@ -98,8 +98,8 @@ async function checkDistinct(context: StorageContext, guest: Guest, storage: str
 }
 
 /**
- * Lists a guest's backups on its configured storage. Fails if the storage cannot be listed on one of its nodes, because
- * backups would otherwise appear to be missing.
+ * Lists a guest's backups on its configured storage. Fails if the storage cannot be listed on a node that may hold some
+ * of them, because those backups would otherwise appear to be missing.
  */
 function listExpected(
   context: StorageContext,
@@ -110,9 +110,13 @@ function listExpected(
     if (storage === undefined || vmid === undefined) return ok([])
     const [type] = guestSelector(context.service)
     const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
-    if (unseen[0] !== undefined) return err(cannotList(unseen[0]))
-    if (backups.length === 0) yield* checkVisible(context, storage, vmid)
     const volumes = markedVolumes(context, backups)
+    // A migrated guest leaves its backups on its former node. Other nodes can be ignored only if the records show
+    // that no backup is there.
+    const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
+    const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
+    if (needed[0] !== undefined) return err(cannotList(needed[0]))
+    if (backups.length === 0) yield* checkVisible(context, storage, vmid)
     const {foreign, own} = await ownershipOf(context, guest, volumes, known)
     const replicas: Listed[] = []
     for (const volume of volumes) {

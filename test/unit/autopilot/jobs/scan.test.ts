@@ -1,9 +1,12 @@
 import {expect} from 'chai'
 import os from 'node:os'
 import {fileURLToPath} from 'node:url'
+import {serviceStatus} from '../../../../src/autopilot/catalog/status.js'
+import {problemText} from '../../../../src/autopilot/cli/findings.js'
 import {chooseBackup, listBackups} from '../../../../src/autopilot/jobs/backups.js'
 import {scanTarget} from '../../../../src/autopilot/jobs/scan.js'
 import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
+import type {Health} from '../../../../src/autopilot/settings/health.js'
 import {DAY_MS, JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 const EXISTING_FILE = fileURLToPath(import.meta.url)
@@ -25,6 +28,16 @@ describe('scanning a destination', () => {
     expect(lab.findings()).to.deep.equal([])
     lab.primary.isOffline = false
     expect(await lab.scan()).to.include({state: 'ok'})
+  })
+
+  it('another problem does not hide why a backup is unknown', async () => {
+    await lab.night()
+    lab.primary.isOffline = true
+    await lab.scan()
+    const now = lab.autopilot.timing.now()
+    const health = {state: 'down', problem: 'port 80 is closed', checkedAt: now} as Health
+    const [status] = serviceStatus(lab.autopilot, now, new Map([['db', health]]))
+    expect(problemText(status!)).to.equal('port 80 is closed; cannot check its backups: nas is offline')
   })
 
   it('a backup with a date in the future is a problem until there is one with a correct date', async () => {

@@ -99,7 +99,8 @@ function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined
   )
 }
 
-/** Returns the command that restores a backup over the present data of a service. */
-export function restoreCommand(service: string, backup: string): string {
-  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', '--backup', backup])
+/** Returns the command that restores a backup over the present data of a service; by default, the newest. */
+export function restoreCommand(service: string, backup?: string): string {
+  const choice = backup === undefined ? [] : ['--backup', backup]
+  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', ...choice])
 }

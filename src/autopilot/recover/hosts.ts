@@ -110,8 +110,8 @@ function replacesGuest(
 }
 
 /**
- * True if a recovery can leave a libvirt, ESXi or plugin guest as it is: the guest is defined, and none of its files is missing.
- * False if that cannot be checked.
+ * True if a recovery can leave a libvirt, ESXi or plugin guest as it is: the guest is defined, and the host paths in
+ * its backup exist. False if that cannot be checked. The guest may still have lost a disk, or the data on one.
  */
 export async function hasIntactGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Promise<boolean> {
   const exists = await autopilot.drivers.source(service).guestExists?.()

@@ -1,5 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../autopilot.js'
+import {restoreCommand} from './backups.js'
 import type {NameMapping, Note} from './cluster/types.js'
 import {currentPlan, resultOf} from './records.js'
 import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
@@ -14,6 +15,8 @@ export interface ServiceReport {
    * - `open`: the recovery was interrupted before finishing this service.
    */
   readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
+  /** Set if the guest already existed and was not restored. `status` then describes only its health checks. */
+  readonly kept?: true
   readonly vmid?: number
   readonly node?: string
   readonly backupTime?: string
@@ -23,7 +26,7 @@ export interface ServiceReport {
 }
 
 export interface RecoveryReport {
-  /** True if every selected service was restored, none is known to be unhealthy, and every other step has succeeded. */
+  /** True if every selected service was restored or kept, none is known to be unhealthy, and every other step has succeeded. */
   readonly ok: boolean
   readonly services: readonly ServiceReport[]
   /** The recovery steps that restore the cluster settings and install the autopilot's config file. */
@@ -62,7 +65,8 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
   }
 }
 
-function serviceReport({state, timing}: Autopilot, run: string, {guest, kind, name}: PlannedService): ServiceReport {
+function serviceReport({state, timing}: Autopilot, run: string, planned: PlannedService): ServiceReport {
+  const {backup, guest, kind, name} = planned
   const restore = state.step(run, restoreStep(name))?.outcome
   const restored = resultOf(state, run, restoreStep(name))
   if (restore === 'failed')
@@ -82,5 +86,7 @@ function serviceReport({state, timing}: Autopilot, run: string, {guest, kind, na
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
   const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
   const text = backupTime === undefined ? `${restored.message}; ${message}` : message
-  return {service: name, status, ...back, ...defined({message: text, hint})}
+  if (restored.isKept !== true) return {service: name, status, ...back, ...defined({message: text, hint})}
+  const restoreHint = `To replace it with its backup: ${restoreCommand(name, backup?.id)}`
+  return {service: name, status, kept: true, ...back, ...defined({message: text}), hint: restoreHint}
 }

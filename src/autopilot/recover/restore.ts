@@ -25,7 +25,10 @@ import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} fr
 /** How long a guest that was just started may need until it accepts SSH connections. */
 const BOOT_MS = 120_000
 const BOOT_PAUSE_MS = 5000
-const KEPT: StepResult = {message: 'the guest exists, and was left as it is', isKept: true}
+const KEPT: StepResult = {
+  message: 'the guest exists, and was kept as it is; its disks were not checked or restored',
+  isKept: true,
+}
 
 /** The context that a recovery step needs to work on one service. */
 export interface ServiceWork extends RecoveryAttempt {

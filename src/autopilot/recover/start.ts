@@ -31,7 +31,10 @@ export function startService(work: ServiceWork): Async<StepResult> {
   return safeTry(async function* () {
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
       return fail('refused', 'not started, because it was not restored')
-    if (guest?.wasRunning === false) return ok({message: 'stopped, as it was before'})
+    if (guest?.wasRunning === false)
+      return ok({
+        message: isKept(work) ? 'no health check ran, because it was stopped before' : 'stopped, as it was before',
+      })
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)

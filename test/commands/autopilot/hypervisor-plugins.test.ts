@@ -264,7 +264,10 @@ describe('a hypervisor plugin', () => {
     await backUpAndChange()
     const recover = ['recover', '--from', at('backups'), '--yes']
     expect((await succeed(...recover, '--dry-run')).services[0].action).to.equal('keep')
-    expect((await succeed(...recover)).services[0].message).to.contain('the guest exists')
+    const [kept] = (await succeed(...recover)).services
+    expect(kept.kept).to.equal(true)
+    expect(kept.message).to.contain('its disks were not checked or restored')
+    expect(kept.hint).to.contain('homelab autopilot backup restore web --in-place --backup ')
     expectUntouched()
     fs.rmSync(at('guests/web'), {recursive: true})
     await succeed(...recover)

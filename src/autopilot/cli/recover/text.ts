@@ -46,7 +46,7 @@ export function planText({bundle, manual, mapping, problems, services, warnings}
   return [
     `Recovery bundle from ${asTime(bundle.time)}, in ${bundle.destination}`,
     ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
-    ...section('Existing guests that will not be changed', kept),
+    ...section('Existing guests that will be kept, without checking their disks', kept),
     ...section('Cannot be restored', services.flatMap(({reason}) => reason ?? []).map(noteLine)),
     ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
     ...section('Problems', problems.map(noteLine)),
@@ -56,13 +56,17 @@ export function planText({bundle, manual, mapping, problems, services, warnings}
 }
 
 export function reportText({manual, mapping, ok, services, steps, warnings}: RecoveryReport): string {
-  const back = services.filter(({status}) => status === 'healthy' || status === 'unchecked')
+  const kept = services.filter((service) => service.kept)
+  const others = services.filter((service) => !service.kept)
+  const keptCount = kept.length === 0 ? '' : ` Existing guests kept: ${kept.length}.`
+  const back = others.filter(({status}) => status === 'healthy' || status === 'unchecked')
   const next = ok ? '' : ' The recovery is incomplete: fix the causes below, then run the same command again.'
   return [
-    `Services recovered: ${back.length} of ${services.length}.${next}`,
+    `Services recovered: ${back.length} of ${services.length}.${keptCount}${next}`,
     ...Object.entries(HEADINGS).flatMap(([status, heading]) =>
-      section(heading, services.filter((service) => service.status === status).map(serviceLine)),
+      section(heading, others.filter((service) => service.status === status).map(serviceLine)),
     ),
+    ...section('Kept, not restored', kept.map(serviceLine)),
     ...section(
       'Other steps',
       steps.map(({message, status, step}) => `${step}: ${status}${message === undefined ? '' : ` (${message})`}`),

@@ -94,7 +94,7 @@ export default class AutopilotInit extends InitCommand {
     const mail = mailChannels(flags, await this.mailPassword(flags), environment)
     const topic = this.unwrap(createTopic(flags, environment))
     const channels = topic === undefined ? mail : [{type: 'ntfy', url_file: topic.file}, ...mail]
-    const copies = this.unwrap(copiesOf(flags, environment))
+    const copies = this.unwrap(copiesOf(flags, existingText(file), environment))
     const storesFiles = root !== undefined || hosted.length > 0 || copies.some((copy) => 'root' in copy)
     const choice = {...flags, root, storesFiles, isAsked: this.isAsked, uid: environment.uid}
     const backend = await chooseBackend(this, choice, this.programs)

@@ -45,6 +45,19 @@ describe('the backend that autopilot init writes', () => {
     expect(JSON.stringify(files)).not.to.contain('RESTIC_PACK_SIZE')
   })
 
+  it('init --replace keeps the password of a repository that the old config file uses', async () => {
+    program('restic')
+    async function passwordFor(url: string): Promise<string> {
+      await init('--replace', '--copy-to', url)
+      const [, file] = /repository_password_file: "?([^\s",}]+)/.exec(folder.read('homelab-autopilot.yaml'))!
+      return fs.readFileSync(file!, 'utf8')
+    }
+
+    const first = await passwordFor('rest:http://127.0.0.1:9/a')
+    expect(await passwordFor('rest:http://127.0.0.1:9/a')).to.equal(first)
+    expect(await passwordFor('rest:http://127.0.0.1:9/b')).not.to.equal(first)
+  })
+
   it('init chooses the files backend without restic, which --yes does not install', async () => {
     const {backend, stderr} = await init()
     expect(backend).to.equal('files')

@@ -124,6 +124,8 @@ export async function passwordLines(
     const address = repositoryAddress(settings)
     if (address === undefined) continue
     const given = drafted[index - 1]?.['repository_password_file']
+    // A password from a command or an environment variable was set up by the user.
+    if (given === undefined && settings.repositoryPassword !== undefined) continue
     if (typeof given !== 'string' && !(await isFolderResponsive(address))) continue
     const where =
       typeof given === 'string'

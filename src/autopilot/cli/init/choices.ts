@@ -3,10 +3,12 @@ import {ok, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
+import {valuesOf} from '../../file/insert.js'
 import {unusedSecretFile, writeSecret} from '../../file/save.js'
 import type {Fields} from '../../services/kind.js'
+import {isSameAddress} from '../../state/backup-folder.js'
 import {newTopicUrl} from '../add/alert.js'
-import {newRepositoryPassword, parseDestination, REMOVABLE_MAX_AGE} from '../add/copy.js'
+import {parseDestination, PendingPassword, REMOVABLE_MAX_AGE} from '../add/copy.js'
 
 /** The flags of `autopilot init` about alerts and copies. */
 export interface ChoiceFlags {
@@ -68,14 +70,41 @@ export function mailChannels(flags: ChoiceFlags, password: string | undefined, e
   ]
 }
 
-/** Returns the entry for `backup.copies`, if the flags ask for one. Fails with `usage` if its URL contains a password. */
-export function copiesOf(flags: ChoiceFlags, environment: AppEnvironment): Result<Fields[], Failure> {
+/**
+ * Returns the entry for `backup.copies`, if the flags ask for one. Fails with `usage` if its URL contains a password.
+ * @param replaced the text of the config file that the new one replaces, if any
+ */
+export function copiesOf(
+  flags: ChoiceFlags,
+  replaced: string | undefined,
+  environment: AppEnvironment,
+): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
   return parseDestination(flags['copy-to'], environment).map(({address, key}) => {
     if (key === 'root') return [{name: 'disk', root: address, ...options}]
     if (key === 'storage') return [{name: address, storage: address, ...options}]
-    const passwordFile = keepSecret('autopilot-copies', newRepositoryPassword().reveal(), environment)
-    return [{name: 'elsewhere', repository: address, repository_password_file: passwordFile, ...options}]
+    return [{name: 'elsewhere', repository: address, ...passwordSetting(address, replaced, environment), ...options}]
   })
+}
+
+/** Returns the password setting for a repository. An existing repository opens only with its earlier password. */
+function passwordSetting(address: string, replaced: string | undefined, environment: AppEnvironment): Fields {
+  const earlier = repositoryEntry(address, replaced ?? '') ?? {}
+  const reference = Object.entries(earlier).find(([key]) => key.startsWith('repository_password_'))
+  if (reference !== undefined) return Object.fromEntries([reference]) as Fields
+  const plain = earlier['repository_password']
+  const password = typeof plain === 'string' ? plain : new PendingPassword(address, environment).value.reveal()
+  return {repository_password_file: keepSecret('autopilot-copies', password, environment)}
+}
+
+type Entry = Readonly<Record<string, unknown>>
+
+/** Finds the destination with a repository address in the text of a config file, whose settings may be invalid. */
+function repositoryEntry(address: string, text: string): Entry | undefined {
+  const sections = valuesOf(text).map((config) => (config as {backup?: Entry} | null)?.backup)
+  const entries = sections.flatMap((backup) => [backup, backup?.['copies']].flat()) as (Entry | undefined)[]
+  return entries.find(
+    (entry) => typeof entry?.['repository'] === 'string' && isSameAddress(address, entry['repository']),
+  )
 }

@@ -218,7 +218,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'an empty bucket instead of the repository': {
     place: 'cloud',
-    says: /repository of earlier backups is gone/,
+    says: /repository with the earlier backups is gone/,
     break(lab) {
       const all = [...lab.s3.objects]
       lab.s3.objects.clear()

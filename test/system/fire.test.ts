@@ -19,20 +19,20 @@ const DIFFERENCES: Readonly<Record<string, RegExp>> = {
   '/storage tank': /^storage tank -> local-zfs/m,
   '/storage local-zfs': /-> local-zfs/,
   '/nodes/phoenix/network vmbr0 bridge_ports': /^node pve1 -> phoenix/m,
-  '/nodes/phoenix/network vmbr0 bridge_vlan_aware': /vmbr0: is not VLAN-aware/,
-  '/nodes/phoenix/network vmbr1 bridge_ports': /vmbr1: is restored without the port eno2/,
+  '/nodes/phoenix/network vmbr0 bridge_vlan_aware': /vmbr0: the old management bridge was VLAN-aware/,
+  '/nodes/phoenix/network vmbr1 bridge_ports': /vmbr1: the interface is restored without the port eno2/,
   '/nodes/phoenix/qemu/101/config boot': /Win11-Gaming: boot was/,
-  '/nodes/phoenix/qemu/101/config hookscript': /\(101\): is restored without hookscript/,
-  '/nodes/phoenix/qemu/101/config hostpci0': /\(101\): is restored without hostpci0/,
-  '/nodes/phoenix/qemu/101/config hostpci1': /\(101\): is restored without hostpci1/,
-  '/nodes/phoenix/qemu/101/config ide0': /\(101\): is restored without ide0/,
-  '/nodes/phoenix/qemu/104/config cicustom': /\(104\): is restored without cicustom/,
+  '/nodes/phoenix/qemu/101/config hookscript': /\(101\): the guest is restored without hookscript/,
+  '/nodes/phoenix/qemu/101/config hostpci0': /\(101\): the guest is restored without hostpci0/,
+  '/nodes/phoenix/qemu/101/config hostpci1': /\(101\): the guest is restored without hostpci1/,
+  '/nodes/phoenix/qemu/101/config ide0': /\(101\): the guest is restored without ide0/,
+  '/nodes/phoenix/qemu/104/config cicustom': /\(104\): the guest is restored without cicustom/,
   '/nodes/phoenix/qemu/105/config ide0': /desktop-test: ide0 was local:iso/,
   '/nodes/phoenix/qemu/106/config virtio3': /omv: virtio3 was \/dev\/disk/,
   '/nodes/phoenix/qemu/108/config scsi5': /docker: scsi5 was not restored/,
   // Proxmox VE moves the line of an excluded disk to the notes.
   '/nodes/phoenix/qemu/108/config description': /docker: scsi5 was not restored/,
-  '/nodes/phoenix/lxc/200/config hookscript': /\(200\): is restored without hookscript/,
+  '/nodes/phoenix/lxc/200/config hookscript': /\(200\): the guest is restored without hookscript/,
 }
 
 function reportOf({outcome}: Recovery): RecoveryReport {
@@ -91,7 +91,9 @@ describeAsRoot('recovery after a fire', function () {
     const text = linesOf(report).join('\n')
     expect(text).not.to.contain('storage nas')
     for (const pattern of Object.values(DIFFERENCES)) expect(text).to.match(pattern)
-    expect(text).to.contain('user ann@pve: needs a new password').and.contain('token ann@pve!scripts: has a new secret')
+    expect(text)
+      .to.contain('user ann@pve: the user needs a new password')
+      .and.contain('token ann@pve!scripts: the API token has a new secret')
     expect(recovered.api['/nodes/phoenix/network']).to.satisfy((rows: {cidr?: string}[]) =>
       rows.some(({cidr}) => cidr === '192.0.2.9/24'),
     )

@@ -84,7 +84,7 @@ describe('immutable destinations', () => {
     await lab.run('recovery-kit', '--yes')
     expect(await left()).to.include({state: 'ok', place: 'friend', isThere: false})
     lab.configure([{...friend(), place: undefined}])
-    expect((await left()).problem).to.contain('served by this machine')
+    expect((await left()).problem).to.contain('hosted on this machine')
 
     lab.configure([friend()])
     await server.restart({isAppendOnly: false})

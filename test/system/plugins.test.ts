@@ -89,10 +89,10 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect([exitCode, result.summary]).to.deep.equal([9, {ok: 1, failed: 4}])
     expect(result.results.map((outcome: {error?: {message: string}}) => outcome.error?.message)).to.deep.equal([
       undefined,
-      'plugin hangs: did not end within 1s',
-      'plugin crashes: was stopped',
-      'plugin nonsense: did not print one JSON document',
-      'plugin floods: printed more than 1 MiB',
+      'plugin hangs: the program did not end within 1s',
+      'plugin crashes: the program was stopped',
+      'plugin nonsense: the output is not a single JSON document',
+      'plugin floods: the program printed more than 1 MiB',
     ])
     sql('update notes set text = 2')
     expect((await run('backup', 'restore', 'app', '--to', at('copy'))).exitCode).to.equal(0)

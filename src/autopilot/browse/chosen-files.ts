@@ -26,7 +26,7 @@ export interface ChosenFile extends TaskResult {
 }
 
 export interface PathChoice extends WantedPath {
-  /** Absolute path of the folder that receives the file or folder. */
+  /** Absolute path of the folder into which the chosen file or folder is restored. */
   readonly folder: string
 }
 
@@ -72,13 +72,14 @@ export function planPathRestore(
 function moveOut(temporary: string, chosen: string, target: string): void {
   const restored = path.join(fs.realpathSync(temporary), chosen)
   const parent = path.dirname(restored)
-  // A forged backup could replace a parent folder with a symbolic link. The rename below could then move any file on
-  // this machine.
+  // Refuse if a parent folder of the restored file is a symbolic link. A forged backup could use such a link to make
+  // the rename below move any file on this machine.
   if (fs.realpathSync(parent) !== parent)
     throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}, which is unsafe to follow`)
   if (exists(target)) throw new Error('another program created this path during the restore')
 
-  // Only root can move an entry out of a read-only directory, or move a read-only directory.
+  // Make the restored directory and its parent writable before the move. Without root, moving fails if either is
+  // read-only.
   const stats = fs.lstatSync(restored)
   const isReadOnly = stats.isDirectory() && (stats.mode & fs.constants.S_IWUSR) === 0
   if (chosen !== '/') fs.chmodSync(parent, 0o700)

@@ -16,21 +16,22 @@ import {freeBytes} from '../state/backup-folder.js'
 import {planPathRestore} from './chosen-files.js'
 
 export interface Download {
-  /** Name of the file, or of the archive that contains a folder. */
+  /** The download's file name. For a folder, this is the name of the tar archive that contains it. */
   readonly name: string
   /** The size of the file. Absent if the download is an archive of a folder. */
   readonly sizeBytes?: number
   /**
-   * The data. The stream ends with an error if the download is incomplete, and the caller must then abort its response.
+   * The data to download. If it is incomplete, the stream ends with an error, and the caller must abort its HTTP
+   * response.
    */
   readonly content: Readable
 }
 
 /**
- * The number of bytes at the end of a download that are sent only after tar has succeeded. tar writes an end-of-archive
- * marker even when it fails, so a failed download would otherwise look complete.
- * The value is larger than that marker with its padding. It is not a multiple of 512, so the download breaks off in the
- * middle of a tar block.
+ * How many bytes at the end of a download are sent only after tar has succeeded. tar writes an end-of-archive marker
+ * even when it fails, so a failed download would otherwise look complete.
+ * This number must be larger than the marker with its padding. It must not be a multiple of 512, so that a failed
+ * download ends in the middle of a tar block.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 
@@ -77,7 +78,8 @@ function openDownload(file: string, programs: Programs): Download {
   const name = path.basename(file)
   const stats = fs.lstatSync(file)
   if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
-  // A symbolic link could point to any file on this machine, so it is sent as a link inside an archive.
+  // Send a symbolic link inside a tar archive instead of following it, because it could point to any file on this
+  // machine.
   return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
 }
 

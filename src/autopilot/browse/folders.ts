@@ -21,7 +21,7 @@ export interface FolderEntry {
 }
 
 export interface Folder {
-  /** Absolute path in the backup. */
+  /** The folder's absolute path in the backup. */
   readonly path: string
   /** The entries of the folder, with subfolders first. */
   readonly entries: readonly FolderEntry[]
@@ -41,8 +41,8 @@ export class FolderBrowser {
 
   /**
    * Lists one folder of a backup.
-   * @param wanted absolute path in the backup. By default, starts at the top and skips folders that contain only a
-   * single subfolder.
+   * @param wanted the folder's absolute path in the backup. Default: the topmost folder that contains more than just
+   * one subfolder.
    */
   open(autopilot: Autopilot, service: ServiceSettings, backup: Backup, wanted: string | undefined): Async<Folder> {
     const list = (folder: string): Async<Folder> =>
@@ -56,8 +56,8 @@ export class FolderBrowser {
       // Descend only if the path gets longer, so that a forged name such as `..` cannot cause an endless loop.
       return below.length > folder.path.length ? list(below).andThen(descend) : okAsync(folder)
     }
-    // Start at the common parent of the backed-up paths instead of `/`, because each folder level takes another
-    // request.
+    // Start browsing at the common parent of the backed-up paths. Starting at `/` would cost an extra request for each
+    // folder level.
     return list(commonFolder(backup))
       .andThen((folder) => (folder.entries.length > 0 ? okAsync(folder) : list('/')))
       .andThen(descend)
@@ -87,7 +87,9 @@ export class FolderBrowser {
   }
 }
 
-/** Returns the deepest common parent of all paths in a backup. It may also be a file. */
+/**
+ * Returns the deepest path that contains all backed-up paths. If only one file was backed up, that is the file itself.
+ */
 function commonFolder({components = []}: Backup): string {
   const names = components.map(({name}) => name).filter((name) => path.isAbsolute(name))
   const [first = '/'] = names

@@ -15,10 +15,11 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {filesInTar} from '../sources/unpack.js'
 
 export interface WantedPath {
-  /** Path in the backup. It may be relative to a folder of the service. */
+  /** The path to look up in the backup. It may be relative to one of the service's folders. */
   readonly wanted: string
   /**
-   * True if `wanted` is already an exact absolute path in the backup. It is then never interpreted as a relative path.
+   * True if the requested path (`wanted`) is an exact absolute path in the backup. It is then never resolved relative
+   * to the service's folders.
    */
   readonly isExact?: boolean
 }

@@ -32,8 +32,8 @@ export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medi
 }
 
 /**
- * How many check results to keep per stored backup. A few are enough, because reading a backup makes the earlier
- * results obsolete.
+ * How many older check results to keep for each stored backup. A few are enough, because a complete verification of the
+ * backup makes them obsolete.
  */
 const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
@@ -45,8 +45,8 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  */
 export class Catalog {
   /**
-   * Buffers the results of listing backups, by service and destination, if they have not changed since the last
-   * listing. They are written to the database together later. `recorded` is the JSON that is stored now.
+   * Buffers the scans (backup listings) whose result has not changed, so that they can be written to the database
+   * together. The key names the service and the destination. `recorded` is the JSON that the database holds now.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -94,13 +94,13 @@ export class Catalog {
     const row = this.#scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
     const repeated = this.#repeatedScans.get(target.name)
-    // If another process has recorded a result in the meantime, it is newer than the one buffered here, so use it
-    // instead.
+    // Use the buffered backup listing only if the database row is unchanged. Otherwise, another process has stored a
+    // newer listing.
     return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
   }
 
   /**
-   * Runs `work`, and combines the database writes that it causes by listing backups. A listing that has changed is
+   * Runs `work`, and reduces the database writes for the backup listings that it makes. A listing that has changed is
    * saved immediately. Unchanged listings are saved together at the end.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
@@ -156,8 +156,8 @@ export class Catalog {
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
-    // Also match records with an empty address or disk ID. Records migrated from an older version lack them until their
-    // destination is listed again.
+    // Also match backup records with an empty address or disk ID. Records from an older homelab version have neither
+    // until their destination is listed again.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
@@ -204,8 +204,8 @@ export class Catalog {
   save(target: Target, replica: Replica, ...more: readonly Observation[]): void {
     const all = [...replica.observations, ...more].filter(({kind}) => kind !== 'scanned' && kind !== 'scan-failed')
     const lastRead = all.findLastIndex(({kind}) => kind === 'read')
-    // If the same check result occurs twice in a row, keep only the later one, so that a lasting fault does not grow
-    // the record.
+    // If checking a backup gives the same result twice in a row, keep only the later result. Otherwise, a lasting fault
+    // would make the backup's record grow forever.
     const observations = all
       .slice(firstKept(all, lastRead))
       .filter((observation, index, kept) => !isRepeatedBy(observation, kept[index + 1]))

@@ -62,7 +62,7 @@ export interface Destination {
   reclaim?(): Async<void>
   /** Protects a backup from the destination's own pruning, or removes that protection. */
   setProtected?(receipt: Receipt, isProtected: boolean): Async<void>
-  /** Accepts the disk or repository now found at the destination as the replacement for the one used before. */
+  /** Confirms that the user has replaced this destination's disk or repository, so that backups may use the new one. */
   adopt?(): Async<void>
   /** Tests whether the destination is immutable. Absent if root on this machine can always delete the backups. */
   readonly deletionProbe?: DeletionProbe
@@ -70,7 +70,10 @@ export interface Destination {
 
 /** Tests, without harming any data, whether the credentials of a destination could delete or overwrite backups. */
 export interface DeletionProbe {
-  /** Set if each immutability test leaves an entry in a log that an administrator may read. */
+  /**
+   * Set if the destination's server logs each deletion attempt of the immutability test. The test is then not repeated
+   * needlessly, because an administrator may read that log.
+   */
   readonly isLogged?: true
   /**
    * Tests whether the destination refuses to delete backups. Fails with `not-supported` if it cannot be tested, and
@@ -90,8 +93,8 @@ export interface Cutoff {
   /** Time of the break-in, in ms since 1970. */
   readonly time: number
   /**
-   * The expected fingerprints of the repositories' contents. A matching fingerprint proves that an intruder has added
-   * nothing to the repository.
+   * Fingerprints of the backup repositories, which the user supplies after a break-in. If a repository matches its
+   * fingerprint, the intruder has added nothing to it.
    */
   readonly fingerprints: readonly string[]
   /**
@@ -123,15 +126,15 @@ export interface ListOptions {
    */
   readonly withOthers?: boolean | 'never'
   /**
-   * Calls that pass the same object here may share one request to the destination. If absent, each call sends its own
-   * request.
+   * Groups several calls that list backups. Calls that pass the same object may share one request to the destination.
+   * If absent, each call sends its own request.
    */
   readonly batch?: object
 }
 
 /** Filters a file list while it is read, so that several hundred thousand entries never have to be in memory. */
 export interface FileQuery {
-  /** Limits the list to these absolute paths and the entries below them. */
+  /** Limits a backup's file list to these absolute paths and everything below them. */
   readonly paths?: readonly string[]
   /**
    * Set if the caller needs only the direct children of `paths`, including subdirectories. The destination may then
@@ -143,21 +146,27 @@ export interface FileQuery {
    * avoid another full read.
    */
   readonly onScanned?: (file: FileEntry) => void
-  /** Called for each entry while the list is read. Returns the entry to put in the result, or undefined to drop it. */
+  /**
+   * Filters or transforms each entry of a backup's file list while it is read. Returns the entry to keep, or undefined
+   * to drop it.
+   */
   readonly select?: (file: FileEntry) => FileEntry | undefined
   /**
-   * Called before the first file is listed. Called again if the listing has to start over, because a stored file list
+   * Called before the first file of a backup is listed. Called again if the listing restarts because a stored file list
    * was unreadable.
    */
   readonly onStart?: () => void
 }
 
 export interface Listing {
-  /** The address to display, without secrets: `/mnt/backups/photos`, `s3:host/bucket`, `storage nas`. */
+  /**
+   * The address of the backup destination for display, without secrets. For example: `/mnt/backups/photos`,
+   * `s3:host/bucket`, `storage nas`.
+   */
   readonly address: string
   /**
-   * Identifies the disk or guest that is currently behind the destination's address. For a backup folder, it is read
-   * from an ID file in the folder. For a Proxmox storage, it is the VMID.
+   * Identifies the disk, repository or guest whose backups were listed. It is the ID in a backup folder's marker file,
+   * the ID of a remote repository, or the guest's VMID on a Proxmox storage.
    */
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
@@ -192,7 +201,10 @@ export interface Listed {
    * for example one disk mounted twice.
    */
   readonly objectId?: string
-  /** Damage that is visible without reading the data, or that an earlier check of the repository found. */
+  /**
+   * Known damage to this backup. It was either evident from listing the backup, or found by an earlier check of the
+   * repository.
+   */
   readonly damage?: Damage
   /**
    * Set if the backup needs no separate verification, because listing it has already checked all that can be checked.
@@ -213,9 +225,9 @@ export interface UploadOptions {
   readonly summary?: Summary
   /** The newest intact backup at this destination. An incremental backup must not be based on any other. */
   readonly parent?: Receipt
-  /** A damaged copy of the same backup at this destination, which the upload replaces. */
+  /** The damaged copy of this backup that the upload replaces at the destination. */
   readonly replaces?: Receipt
-  /** True if an earlier attempt was interrupted, so that some of its data may be reusable. */
+  /** True if an earlier attempt to upload this backup was interrupted, so that some of its data may be reusable. */
   readonly isResumed: boolean
   /** Called with the ID of the hypervisor's backup task as soon as that task has started. */
   readonly onTask?: (task: string) => void
@@ -226,11 +238,14 @@ export interface UploadOptions {
  * directly.
  */
 export interface Upload {
-  /** Stores the data. For a new backup, this runs between the `pre` and `post` hooks. */
+  /** Writes the backup's data to the destination. For a new backup, this runs between the `pre` and `post` hooks. */
   write(payload: Payload): Async<WrittenData>
   /** Verifies the new backup by reading it back from the disk, and then signs and stores its metadata. */
   commit(summary: Summary): Async<Listed>
-  /** Releases resources, and removes uncommitted data that cannot be resumed. Always called last. Never fails. */
+  /**
+   * Ends the upload of a backup. Releases its resources, and deletes uncommitted data that a later attempt could not
+   * reuse. Always called last. Never fails.
+   */
   close(): Promise<void>
 }
 
@@ -248,13 +263,16 @@ export interface WrittenData {
    */
   readonly sameAs?: Receipt
   /**
-   * Returns the paths whose contents differ from an earlier backup at this destination. Needed if `files` has no
-   * checksums.
+   * Returns the files whose contents have changed since an earlier backup at this destination. Needed if the backup's
+   * file list has no checksums.
    */
   readonly modifiedSince?: (earlier: Receipt) => Async<ReadonlySet<string>>
 }
 
-/** Returns an empty result list for a file query, and a function that adds an entry to it if the query matches. */
+/**
+ * Returns an empty array for collecting a backup's files, and an `add` function. That function keeps only the files
+ * that match the query.
+ */
 export function fileCollector({onStart, paths, select}: FileQuery = {}): {
   readonly files: FileEntry[]
   readonly add: (file: FileEntry) => void

@@ -3,32 +3,36 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Finding, FindingDraft, FindingKind} from './records.js'
 
 /**
- * How long a backup is kept from deletion after a notice about possible data loss. Reports with the severity `problem`
- * keep it indefinitely.
+ * How long a backup is kept from deletion after a `notice` about possible data loss. If the severity is `problem`
+ * instead, the backup is kept indefinitely.
  */
 const HOLD_MS = 90 * DAY_MS
 const REMINDER_MS = 7 * DAY_MS
 
-/** The value of `Finding.service` for a problem that affects all services at a destination. */
+/** Used in place of a service name when a reported problem affects all services at a backup destination. */
 export const ALL_SERVICES = ''
 
-/** Identifies the reported backup problems that belong to one check. The check may open and close only these. */
+/**
+ * Selects the reported backup problems that one check is responsible for. The check may report or resolve only those
+ * problems.
+ */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** The kinds of backup problems that this check may open and close. Default: all kinds. */
+  /** The kinds of backup problems that the check may report or resolve. Default: all kinds. */
   readonly kinds?: readonly FindingKind[]
 }
 
 export interface FindingChanges {
-  /** The open and acknowledged backup problems that this check still finds. */
+  /** The backup problems that still exist, including those that the user has acknowledged. */
   readonly current: readonly Finding[]
   readonly opened: readonly Finding[]
   readonly resolved: readonly Finding[]
 }
 
 /**
- * Matches the problems that a check found with those already recorded, so that a lasting problem is reported only once.
+ * Compares the backup problems that were just detected with those already recorded, so that a lasting problem is
+ * reported only once.
  */
 export function reconcile(
   recorded: readonly Finding[],

@@ -23,8 +23,8 @@ const MAX_BACKUPS = 5000
 export type SchedulePosition = number
 
 /**
- * Converts backup times to positions in the schedule. Consecutive backups are at least one interval apart, so a manual
- * backup counts like a scheduled one.
+ * Converts each backup's time to the number of schedule intervals since the first backup. Consecutive backups count as
+ * at least one interval apart, even if one was started manually.
  * @param times in ms since 1970, oldest first
  */
 export function schedulePositions(times: readonly number[], intervalMs: number): SchedulePosition[] {
@@ -85,14 +85,14 @@ export type ChangeBasis = 'assumed' | 'backups' | 'times'
 
 /** The space that a service's backups need, and how much it changes from one backup to the next. */
 export interface StorageNeed {
-  /** Current size of the data. */
+  /** Current size of the service's data. */
   readonly sizeBytes: number
   readonly changes: ChangeBasis
   /** The time of the newest measured backup, in schedule intervals since the first backup. */
   readonly place: SchedulePosition
   readonly archiveBytes: number
   readonly archiveGrowth: number
-  /** Total size of the deduplicated chunks. */
+  /** Size of one backup when it is stored as deduplicated chunks. */
   readonly chunkBytes: number
   readonly chunkGrowth: number
   /**
@@ -102,7 +102,7 @@ export interface StorageNeed {
   replaced(distance: number): number
 }
 
-/** The data of a service as it is now. */
+/** Measurements of a service's current data, used to forecast the size of its backups. */
 export interface CurrentData {
   readonly sizeBytes: number
   readonly files?: readonly SurveyedFile[]
@@ -158,21 +158,24 @@ export function estimateStorageNeed(
     : {...need, changes: 'times', replaced: byTimes}
 }
 
-/** Returns the mean without the most extreme value, so that one import or cleanup is not expected again every night. */
+/**
+ * Returns the mean without the most extreme value, so that a one-time import or cleanup does not distort the storage
+ * forecast.
+ */
 function trimmedMean(values: readonly number[]): number | undefined {
   const usual = values.toSorted((a, b) => Math.abs(a) - Math.abs(b)).slice(0, -1)
   return usual.length === 0 ? undefined : sum(usual) / usual.length
 }
 
 /**
- * When a file of at least this size is modified, assume that only part of it changed. The real amount is unknown
- * without an earlier backup.
+ * When estimating backup sizes, assume that a modified file of at least this size has changed only in part. The real
+ * amount is unknown without an earlier backup.
  */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_SHARE_OF_LARGE_FILES = 0.1
 /**
- * The share of data assumed to change between two backups when there are no measurements. It is low for files, because
- * most file data in a homelab is photos and other media, which are rarely modified.
+ * The fraction of data that is assumed to change between two backups if nothing was measured. It is low for file
+ * backups, because homelab files are mostly photos and other media, which rarely change.
  */
 export const ASSUMED_CHANGE = {guests: 0.02, files: 0.002} as const
 
@@ -193,8 +196,8 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Count only data that was overwritten, so subtract the repository's growth from the size of the recently modified
-    // files.
+    // Recently modified files hold both added and overwritten data. Subtract the repository's growth to get only the
+    // overwritten part.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }

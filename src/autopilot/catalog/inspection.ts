@@ -15,11 +15,11 @@ import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js
 /** The facts learned from the earlier backups of a service. Plain JSON, stored in the state database. */
 export interface History extends FileHistory {
   readonly warnings?: readonly SeenWarning[]
-  /** `backup_paths` at the time of the previous backup. */
+  /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * The time range of backups whose metadata has not been read yet, for example after the state database was lost.
-   * Problems that were reported in this period still have to be reloaded from that metadata.
+   * A period whose backups have not had their metadata read yet, for example after the state database was lost. The
+   * problems reported during that period must still be reloaded from the metadata.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
@@ -37,22 +37,23 @@ export interface InspectionInput {
     /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
     /**
-     * Paths whose contents have changed since the previous backup. Used if the file lists have no checksums to compare.
+     * The paths of the files that were modified since the previous backup. Needed only if the file lists have no
+     * checksums to compare.
      */
     readonly modified?: ReadonlySet<string>
   }
   /**
-   * The previous backup. Its `files` are absent for guests, and if its file list could not be read from any
+   * The previous backup and its file list. The list is absent for guests, or if it could not be read from any
    * destination.
    */
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
   /** The metadata of all earlier backups. Their sizes are used to detect that a guest is gradually losing data. */
   readonly earlier?: readonly Receipt[]
-  /** The readable file lists of the backups that `backupsToCompare` returns, by run ID. */
+  /** The file lists of the earlier backups to compare with, by run ID. Lists that could not be read are left out. */
   readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
   /**
-   * What was learned from comparing earlier backups. Absent before the first backup, and after the state database was
-   * lost.
+   * The facts learned from the service's earlier backups, such as where deletions are routine. Absent before the first
+   * backup, and after the state database was lost.
    */
   readonly history?: History
   /**
@@ -62,7 +63,10 @@ export interface InspectionInput {
   readonly findings: readonly Finding[]
   /** The `backup_paths` setting of the service. Empty if its paths are discovered automatically. */
   readonly configuredPaths: readonly string[]
-  /** `volatile` from the config file: absolute paths or name patterns whose contents routinely come and go. */
+  /**
+   * The `volatile` setting from the config file. It lists absolute paths or name patterns where files are routinely
+   * deleted.
+   */
   readonly volatile: readonly string[]
 }
 
@@ -70,23 +74,26 @@ export interface Inspection {
   /** The disks, volumes, paths and databases in the backup, with their file counts and sizes. */
   readonly components: readonly Component[]
   /**
-   * All problems and notices that apply to the service now. They replace the recorded ones, which are matched by kind
-   * and subject. A recorded problem that is missing from this list counts as resolved.
+   * All current problems and notices of the service. They replace the recorded ones with the same kind and subject. A
+   * recorded problem that is not in this list counts as resolved.
    */
   readonly findings: readonly FindingDraft[]
   readonly history: History
 }
 
 /**
- * Returns the earlier backups whose file lists `inspect` needs to detect gradually disappearing files and restored
- * files.
+ * Returns the earlier backups to compare a new backup with. These comparisons reveal files that disappear gradually,
+ * and lost files that have come back.
  */
 export function backupsToCompare(history: History | undefined, findings: readonly Finding[]): Hold[] {
   const held = findings.filter((finding) => isOpen(finding)).flatMap(({holds = []}) => holds)
   return [...new Map([...(history?.baselines ?? []), ...held].map((hold) => [hold.run, hold])).values()]
 }
 
-/** Compares a new backup with the history of its service, as docs/concepts/backups.md describes. Pure. */
+/**
+ * Compares a new backup with the service's earlier backups to detect lost data. The rules are in
+ * docs/concepts/backups.md. Has no side effects.
+ */
 export function inspect(input: InspectionInput): Inspection {
   const {service, current, findings, configuredPaths} = input
   const {files, time: now} = current
@@ -132,8 +139,8 @@ export function inspect(input: InspectionInput): Inspection {
 }
 
 /**
- * Returns a memoized function that compares an earlier backup with the new one. It returns undefined if a file list is
- * missing.
+ * Returns a memoized function that compares the files of an earlier backup with those of the new one. The function
+ * returns undefined if either backup has no file list.
  */
 function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Hold) => Comparison | undefined {
   const newest = current.files && {run: current.run, time: current.time, files: FileTable.from(current.files)}

@@ -31,12 +31,12 @@ export interface Payload {
 
 export type PayloadForm = Exclude<keyof Payload, 'describeOriginal'>
 
-/** Files on this machine, which the destination may read itself. */
+/** The files to back up, if they are on this machine. The destination can then read them directly. */
 export interface FileTree {
   readonly paths: readonly string[]
   /** Exclude patterns from the config file. */
   readonly exclude: readonly string[]
-  /** Exact paths to skip, such as the backup folders and the signing key. */
+  /** Exact paths to leave out of the backup, such as the backup folders and the signing key. */
   readonly excludedPaths: readonly string[]
   /**
    * A temporary folder with generated files such as database dumps. Its subfolder `METADATA_FOLDER` is stored at the
@@ -81,7 +81,10 @@ export interface ListedFile {
 
 /** Backup data as an uncompressed archive stream. */
 export interface Stream {
-  /** `tar`, or the file extension of a hypervisor's format, such as `vma`. Only `tar` has a file list. */
+  /**
+   * The archive format: `tar`, or the file extension of a hypervisor's format, such as `vma`. Only the files in a `tar`
+   * archive can be listed.
+   */
   readonly format: string
   /** Set for the backup of a guest. The destination stores the stream as it is, without listing its files. */
   readonly isOpaque?: true
@@ -91,8 +94,8 @@ export interface Stream {
    */
   read(sink: Sink): Async<readonly string[]>
   /**
-   * Returns a tar archive of one file or directory and its parents, without reading the whole backup. Absent if that is
-   * not possible.
+   * Returns a tar archive of one file or directory and its parent directories, without reading the whole backup. Absent
+   * if the destination cannot do that.
    */
   readonly subtree?: (path: string) => Stream
 }
@@ -103,8 +106,8 @@ export interface NativeBackup {
   /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */
   readonly ref?: string
   /**
-   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning if this machine cannot access
-   * the data. Absent if no checksum was recorded.
+   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning if this machine cannot read the
+   * backup. This function is absent if no checksum was recorded.
    */
   readonly verify?: () => Async<readonly string[]>
 }
@@ -114,7 +117,7 @@ export interface ArchiveFile {
   readonly format: string
   readonly compression: Compression
   readonly storedBytes: number
-  /** Passes the file to `sink`, from byte `start` on. */
+  /** Streams the compressed backup file to `sink`, starting at byte offset `start`. */
   read(start: number, sink: Sink): Async<void>
   /** Returns the SHA-256 (hex) of the first `bytes` bytes, which is used to check a partial copy before resuming it. */
   prefixChecksum(bytes: number): Async<string>
@@ -159,7 +162,7 @@ export interface ReadFailure extends Failure {
   readonly isUnreadable?: true
 }
 
-/** Marks a failure as caused by the destination. */
+/** Marks a failure as an error in reading a backup from its destination. */
 export function unreadable(failed: Failure): ReadFailure {
   return {...failed, isUnreadable: true}
 }

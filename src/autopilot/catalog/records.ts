@@ -31,17 +31,17 @@ export interface Summary {
    */
   readonly findings?: readonly Finding[]
   /**
-   * The older reference backups at the time of this backup. They are kept from deletion to detect files that disappear
-   * gradually.
+   * The older backups that served as reference points when this backup was made. They are protected from deletion,
+   * because comparing with them reveals files that disappear gradually.
    */
   readonly baselines?: readonly Hold[]
 }
 
 /** The metadata of one backup at one destination. It is written once when the backup is stored, and never updated. */
 export interface Receipt extends Label, Summary {
-  /** Archive name, snapshot ID or volume ID. */
+  /** The backup's ID at its destination: an archive name, a restic snapshot ID or a Proxmox volume ID. */
   readonly id: string
-  /** Size of the contents, before compression if that is known. */
+  /** Size of the backed-up data. This is the uncompressed size, if known. */
   readonly sizeBytes: number
   /** Size of the archive file. Absent in a deduplicating repository, where backups share their data. */
   readonly storedBytes?: number
@@ -50,11 +50,13 @@ export interface Receipt extends Label, Summary {
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
   /**
-   * The backup's signature. It is recorded if the destination chooses the backup ID, to detect a different backup that
-   * later appears under the same ID.
+   * The backup's signature, recorded only if the destination chooses the backup's ID. It reveals whether a different
+   * backup has later been stored under the same ID.
    */
   readonly signature?: string
-  /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
+  /**
+   * The original file name and notes of a guest backup on its Proxmox storage. Set only for copies of such a backup.
+   */
   readonly volume?: string
   readonly notes?: string
   /** Set if an old version of homelab rejected the backup as incomplete. */
@@ -84,8 +86,8 @@ export interface Measurement {
   readonly sizeBytes: number
   readonly checksum?: string | undefined
   /**
-   * A value that changes whenever the stored data is written, such as size and ctime. Absent if the destination has no
-   * such value.
+   * A value that changes whenever the stored backup is modified, for example its size combined with its ctime. Absent
+   * if the destination cannot provide one.
    */
   readonly fingerprint?: string | undefined
 }
@@ -112,7 +114,7 @@ export type Observation = {readonly at: number} & (
   | {readonly kind: 'scan-failed'; readonly message: string; readonly isOffline: boolean}
 )
 
-/** One backup at one destination, with the results of checking it, oldest first. */
+/** One backup at one destination, with its verification results, oldest first. */
 export interface Replica {
   readonly receipt: Receipt
   readonly observations: readonly Observation[]
@@ -128,8 +130,8 @@ export interface Replica {
 }
 
 /**
- * Identifies a backup that retention must not delete. If a destination does not have this backup, it keeps the closest
- * earlier backup instead.
+ * Identifies a backup that the retention policy must not delete. A destination that lacks this backup keeps the closest
+ * earlier one instead.
  */
 export type Hold = Pick<Label, 'run' | 'time'>
 
@@ -167,8 +169,8 @@ export type FindingKind = (typeof FINDING_KINDS)[number]
 export interface FindingDraft {
   readonly kind: FindingKind
   /**
-   * What the problem is about: a component, directory or backup ID. Only one problem of each kind can be open per
-   * subject.
+   * The disk, path, database or backup that the problem is about. Each of these can have only one open problem of each
+   * kind.
    */
   readonly subject: string
   /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
@@ -193,11 +195,14 @@ export interface Finding extends FindingDraft {
   readonly destination?: string
   /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
-  /** When the user was reminded that the backups kept because of this problem will soon be deleted. */
+  /**
+   * Some backups are protected from deletion because of this problem. This is when the user was reminded that their
+   * protection ends soon.
+   */
   readonly remindedAt?: number
   /**
-   * When the user acknowledged the problem. From then on, no backups are kept from deletion because of it. The record
-   * stays, so that the same problem is not reported again.
+   * When the user acknowledged the problem. After that, the problem no longer protects any backups from deletion. Its
+   * record is kept, so that it is not reported again.
    */
   readonly acknowledgedAt?: number
 }

@@ -14,8 +14,8 @@ export interface Restorer {
   /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
   restore(request: RestoreRequest, context: RestoreContext): Async<RestoreResult>
   /**
-   * Returns the latest in-place restore that can be undone. Fails with `not-found` if there is none. Absent if restores
-   * cannot be undone.
+   * Returns the latest in-place restore that can be undone. Fails with `not-found` if there is none. This method is
+   * absent if the service type cannot undo restores.
    */
   lastRestore?(): Async<UndoableRestore>
   /**
@@ -42,7 +42,9 @@ export interface RestoreCapabilities {
    * backup.
    */
   readonly partInPlace?: true
-  /** Set if a complete restore in place starts the service, even if it was not running. */
+  /**
+   * Set if an in-place restore of the whole backup always starts the service, even if the service was stopped before.
+   */
   readonly startsService?: true
 }
 
@@ -62,7 +64,7 @@ export interface RestoreTarget {
   readonly as?: string
   /** Limits an in-place restore to this file or folder. */
   readonly part?: BackupPart
-  /** ID of an earlier restore in place to undo. No backup is read in that case. */
+  /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string
   /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */
   readonly recovery?: Recovery
@@ -106,8 +108,8 @@ export interface BackupData {
 
 export interface RestoreRequest extends BackupData, RestoreTarget {
   /**
-   * True if the user chose this backup by its ID. Only then may files be overwritten from a backup that is unsigned or
-   * was made by another installation.
+   * True if the user chose this backup by its ID. That is required to overwrite files from an unsigned backup, or from
+   * one that another installation made.
    */
   readonly isNamed: boolean
   /** True if an earlier attempt at the same restore did not finish, so that its leftovers may be overwritten. */
@@ -128,18 +130,21 @@ export interface RestorePlan {
 export interface OriginalState {
   readonly wasRunning: boolean
   /**
-   * The IDs of the guest's earlier restore tasks on the hypervisor, so that they are not mistaken for the current one.
+   * The IDs of earlier restore tasks for this guest on the hypervisor. They are recorded so that none is mistaken for
+   * the task of the current restore.
    */
   readonly tasks: readonly string[]
-  /** True if an interrupted restore of another backup has already changed the guest. */
+  /**
+   * True if the guest is already partly overwritten, because an earlier restore of a different backup was interrupted.
+   */
   readonly isPartial?: boolean
 }
 
 /** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
   /**
-   * The state of the guest before anything was overwritten. It carries over to any later restore that replaces this one
-   * after an interruption.
+   * The guest's state before the restore overwrote anything. If the restore is interrupted and a different one is
+   * started, the new restore inherits this value.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
@@ -156,15 +161,17 @@ export interface RestoreContext {
    * rolled back instead of resumed.
    */
   readonly isScheduled: boolean
-  /** The progress of earlier attempts, including the last task passed to `onTask`. */
+  /**
+   * The progress that earlier attempts at this restore have recorded, including the ID of their last hypervisor task.
+   */
   readonly progress: RestoreProgress & {readonly task?: string}
   /** Merges new fields into the recorded progress of the restore. */
   onProgress(progress: RestoreProgress): void
   /** Called with the ID of the hypervisor's restore task as soon as that task has started. */
   onTask(task: string): void
   /**
-   * Chooses the node, storages and bridges for a guest during disaster recovery. It receives the guest configuration
-   * from the backup. If absent, the values in the restore request are used.
+   * Chooses the node, storages and bridges for a guest during disaster recovery, based on the guest configuration in
+   * the backup. Without this function, the values in the restore request are used.
    */
   readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
 }
@@ -192,8 +199,8 @@ export interface RestoreFailure extends ReadFailure {
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
   /**
-   * Identifies the cluster or host on which test guests run, so that leftover test guests are listed only once for
-   * each.
+   * Identifies the cluster or host on which restore tests run. This avoids searching the same cluster or host twice for
+   * leftover test guests.
    */
   readonly scope: string
   /**
@@ -201,7 +208,7 @@ export interface Sandbox {
    * that offer this format.
    */
   readonly form: PayloadForm
-  /** Lists the test guests that the selected runs have left behind. */
+  /** Lists the temporary guests left over from the selected restore test runs. */
   list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
   /**
    * Checks that a restore test is possible, and collects facts about the original guest to compare the test guest with.
@@ -215,7 +222,7 @@ export interface Sandbox {
   restore(run: string, data: BackupData, baseline: OriginalGuestFacts): Async<TestGuest>
 }
 
-/** Facts about the original guest that tell a restore test what to expect from the test guest. */
+/** Facts about the original guest. A restore test uses them to decide what should work in the restored guest. */
 export interface OriginalGuestFacts {
   /** The systemd units that have already failed in the original guest. The restore test ignores them. */
   readonly failedUnits: readonly string[]
@@ -229,8 +236,8 @@ export interface OriginalGuestFacts {
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
   /**
-   * Set if the Proxmox user lacks permission to run commands in the original guest, so its failed systemd units are
-   * unknown.
+   * Set if the Proxmox user may not run commands in the original guest. The restore test then cannot know which systemd
+   * units had already failed there.
    */
   readonly isForbidden?: true
 }

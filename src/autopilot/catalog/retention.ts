@@ -39,8 +39,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Returns a destination's copies of a backup that must be kept from deletion. If none of them is usable, the closest
- * earlier usable backup is returned too.
+ * Selects the backups that a destination must keep, so that one specific backup stays restorable. These are all copies
+ * of that backup. If none of them is usable, the newest usable backup before it is added.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

@@ -33,8 +33,8 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A copy keeps the date of the original backup. So base the age limit on when that backup was due, not on when the
-  // copy was due.
+  // A backup copy has the date of the original backup. So measure its maximum age from when the original was scheduled,
+  // not from when the copy was scheduled.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
@@ -57,16 +57,16 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
 }
 
 /**
- * Returns the second most recent time at which a schedule was due. Unlike a fixed interval, this allows for gaps, such
- * as weekends without backups.
+ * Returns the second most recent time at which a schedule was due. Using real due times instead of a fixed interval
+ * handles schedules with gaps, such as no backups on weekends.
  */
 function secondLastDue(schedule: string, timeZone: string, now: number): number {
   return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)
 }
 
 /**
- * Returns the `count`-th most recent due time of a schedule up to `due`, in seconds since 1970, or -Infinity if there
- * is none.
+ * Looks back from the time `due`, and returns when a schedule was last due (`count` 1), second to last (`count` 2), and
+ * so on. Times are in seconds since 1970. Returns -Infinity if there is no such time.
  */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due

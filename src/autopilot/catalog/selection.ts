@@ -15,7 +15,7 @@ export interface Backup extends Receipt {
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
   readonly from?: string
-  /** Name of the destination, for a copy. */
+  /** The name of the destination that stores this backup. Set only if the backup is a copy. */
   readonly place?: string
   /** Set if the repository is damaged, but this backup may be unaffected. */
   readonly mayBeIntact?: true
@@ -24,7 +24,10 @@ export interface Backup extends Receipt {
    * guest or storage.
    */
   readonly isUnsigned?: true
-  /** Set if a backup is damaged and also lacks proof that the autopilot made it. `state` can only show the damage. */
+  /**
+   * Set if a damaged backup also has no proof that the autopilot made it. This is a separate field, because the
+   * backup's `state` can only be either `damaged` or `unknown`.
+   */
   readonly isAlsoUnknown?: true
   /**
    * Why the backup is kept from deletion: the IDs of reported problems, or `baseline` if it is a reference for
@@ -136,7 +139,7 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
   const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
-  if (from !== undefined) doubts.push(`backup ${id} is from ${from}`)
+  if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
   if (state === 'unknown' && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
   if (wasRejected) doubts.push(`backup ${id} was incomplete when it was made`)

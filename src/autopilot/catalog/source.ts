@@ -11,8 +11,8 @@ import type {Restorer} from './restorer.js'
 /** Reads the data of a service for a backup. */
 export interface Capturer {
   /**
-   * Checks that the data could be read now, without running hooks.
-   * @param batch checks with the same key may be answered from one request
+   * Checks that the service's data could be read for a backup now. Runs no hooks.
+   * @param batch checks that pass the same object may share one request
    */
   check(batch?: object): Async<void>
   /**
@@ -20,8 +20,8 @@ export interface Capturer {
    */
   readonly survey?: () => Async<Survey>
   /**
-   * Returns why the files cannot be transferred individually (see `Payload.fileSet`), if that is known before the
-   * backup starts. Never fails.
+   * Returns why the service's files must be backed up as one archive instead of individually, if that is known before
+   * the backup starts. Never fails.
    */
   whyNoFileSet?(): Promise<string | undefined>
   /**
@@ -33,7 +33,7 @@ export interface Capturer {
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
 }
 
-/** The files that a backup would contain now. */
+/** The files that a backup of the service would contain if it ran now. */
 export interface Survey {
   readonly sizeBytes: number
   readonly files: readonly SurveyedFile[]
@@ -62,18 +62,21 @@ export interface CaptureContext {
   /** The intact backups of the service, newest first. */
   readonly earlier: readonly Receipt[]
   /**
-   * The `reason` code with which the previous backup was refused. Set only if the user has overridden that refusal with
-   * `--accept-changes`.
+   * The reason code of a safety check that refused the previous backup. Set only if the user has overridden that check
+   * with `--accept-changes`.
    */
   readonly acceptedRefusal?: string
 }
 
 export interface Captured<T> {
-  /** The value returned by the `use` callback of `capture`. */
+  /** The result of the callback that processed the service's data, for example by storing it. */
   readonly value: T
   readonly components: readonly Component[]
   readonly warnings: readonly string[]
-  /** Set if the data was read, but thawing or the `post` hook failed, so that the service may still be stopped. */
+  /**
+   * Set if the service's data was read for the backup, but resuming the service or running its `post` hook failed. The
+   * service may still be stopped.
+   */
   readonly cleanupFailure?: Failure
 }
 
@@ -99,7 +102,7 @@ export interface UncoveredData {
 }
 
 export interface UncoveredItem {
-  /** The name to display, such as `volume paperless_data`. */
+  /** Display name of the data that no service backs up, such as `volume paperless_data`. */
   readonly title: string
   /** The entry to add under `services:` in the config file to back up this data. */
   readonly line: string
@@ -124,13 +127,13 @@ export interface RestoreDemand {
 
 export interface Unrestorable {
   readonly name: string
-  /** The settings that need root: `usb0, hostpci0`. */
+  /** The guest settings that only root may restore, for example `usb0, hostpci0`. */
   readonly settings: string
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the lack of root access is only a minor problem. The data can still be restored as a new guest, and root
-   * access may turn out to work.
+   * Set if the guest can probably be restored despite the doubt about root access. Root access over SSH is merely
+   * unconfirmed, and without it a restore loses only the container's `lxc.*` options.
    */
   readonly isMinor?: true
 }

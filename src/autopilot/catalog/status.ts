@@ -10,7 +10,7 @@ import type {Finding, Receipt} from './records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
 
-/** Records which check confirmed the state of a backup, at which destination and when. */
+/** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 export interface Evidence {
   readonly what: string
   readonly where?: string
@@ -53,14 +53,17 @@ export interface ServiceStatus {
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
-  /** The most urgent reason why the state is not `ok`. */
+  /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
-  /** Why the backup is `unknown`. Set only if `problem` describes something more urgent. */
+  /**
+   * Why the state of the service's backup is unknown. Set only if the `problem` field is taken by something more
+   * urgent.
+   */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
 }
 
-/** The newest copy at a destination. */
+/** The status of a service's newest backup copy at one destination. */
 export interface CopyStatus {
   readonly place: string
   readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown'
@@ -168,20 +171,24 @@ export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
 }
 
 /**
- * Returns the state of a backup as shown to users. A backup can be intact and recent, and still lack a usable database.
+ * Returns the backup state to show to users. Even an intact, recent backup is shown as `problem` if its restore test
+ * failed or a problem is open, such as an unusable database.
  */
 export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatus): string {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
-/** Returns the state of a copy. An intact copy counts as a `problem` while a problem finding about its destination is open. */
+/**
+ * Returns the state of a backup copy to show to users. Even an intact copy is shown as `problem` while its destination
+ * has an open problem.
+ */
 export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): string {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
   return state === 'ok' && hasProblem ? 'problem' : state
 }
 
-/** True if a service gets new backups. */
+/** True if a service is still being backed up: its backups are enabled, and its guest was not deleted. */
 export function hasBackups({backup}: ServiceStatus): boolean {
   return backup !== 'off' && backup !== 'gone'
 }
@@ -247,7 +254,7 @@ function interruptedRestore(state: AutopilotState, name: string): string | undef
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
   const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
-  return `its backups are only in ${places.join(', ')}, and the primary destination has none. Connect or replace the primary destination, then run: homelab autopilot backup run`
+  return `the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: homelab autopilot backup run`
 }
 
 function stepProblem(step: ServiceStep | undefined): string | undefined {
@@ -275,7 +282,7 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
     stale: `${place} has only an old copy of the backup`,
-    unknown: `the state and age of its copies in ${place} are unknown`,
+    unknown: `the state and age of the backup copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
@@ -286,7 +293,8 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // A missing-permissions problem that names no guests is about the cluster itself, so it applies to every service.
+  // If a report of missing permissions names no guests, the permissions are missing for the cluster itself. It then
+  // applies to every service.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.
@@ -302,12 +310,15 @@ function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined)
     .filter((path) => !components.some((component) => isWithin(path, component.name)))
     .map((path) => ({
       name: path,
-      leftOut: 'it was added after the last backup',
+      leftOut: 'the path was added after the last backup',
       remedy: `homelab autopilot backup run ${name}`,
     }))
 }
 
-/** Lists the checks on which the status of the latest backup at a destination is based. */
+/**
+ * Returns the evidence for the status of a service's latest backup at one destination, such as when it was last listed
+ * and verified.
+ */
 function evidenceOf({catalog}: CatalogView, target: Target, {evidence, newest}: TargetStatus): Evidence[] {
   const {address, seenAt} = catalog.scan(target) ?? {}
   const noun = target.destination.isPrimary ? 'backup' : 'copy'

@@ -21,7 +21,7 @@ export interface Survivor {
   readonly place?: string
   readonly time?: string
   readonly ageSeconds?: number
-  /** Why no backup could be used, or what is uncertain. */
+  /** Why no backup of the service would be usable after the disaster, or why that is uncertain. */
   readonly problem?: string
 }
 
@@ -33,11 +33,11 @@ export interface LocatedReplica {
   readonly location: Location
   /** Where the backup's password or encryption key is kept. Absent if it is in the printed recovery kit. */
   readonly keyLocation?: Location
-  /** Why it is not certain that the backup still exists. */
+  /** The reason why the autopilot cannot confirm that this backup still exists. */
   readonly unseen?: string
 }
 
-/** The locations of a service and of its backups. */
+/** Where a service runs and where its backups are stored, for predicting what survives a disaster. */
 export interface Placement {
   readonly service: string
   readonly location: Location
@@ -89,7 +89,10 @@ export function singlePointOfLoss(service: Location, backups: readonly Location[
   return service.with.find((name) => backups.every((backup) => isLost(backup, name)))
 }
 
-/** Combines several locations into one that counts as lost if any of them is lost. */
+/**
+ * Combines the locations that something depends on, such as machines and storages. A disaster that destroys any of them
+ * destroys the combined location.
+ */
 export function lostWithAny(locations: readonly Location[]): Location {
   return {
     with: [...new Set(locations.flatMap((location) => location.with))],

@@ -17,7 +17,7 @@ export interface TargetStatus {
   readonly newest?: Receipt | undefined
   /** Age of the newest usable backup. Absent if its date is in the future. */
   readonly ageSeconds?: number | undefined
-  /** True if the newest usable backup is too old, or if there has been none for too long. */
+  /** True if the newest usable backup is too old, or if the first backup is overdue. */
   readonly isOverdue: boolean
   readonly reason?: string | undefined
   readonly evidence: readonly Observation[]

@@ -5,7 +5,7 @@ import type {AutopilotState, ServiceStep} from '../state/state.js'
 // A restore test passes, fails, or is not testable. It counts as failed only if there is evidence that the backup
 // itself is at fault.
 
-/** `details.reason` of a restore test that could not run. */
+/** The reason code that marks the error of a restore test as "could not run" rather than "failed". */
 const NOT_TESTABLE = 'not-testable'
 export const NOT_TESTABLE_PREFIX = 'not testable: '
 
@@ -50,9 +50,12 @@ export function isNotTestable(failed: Failure): boolean {
 }
 
 export interface TestHistory {
-  /** The latest test that passed or failed. A later test that could not run does not clear a failure. */
+  /**
+   * The latest restore test that passed or failed. Tests that could not run are skipped, so that they do not hide an
+   * earlier failure.
+   */
   readonly tested?: ServiceStep
-  /** Why the latest test could not run. */
+  /** Why the latest restore test could not run. */
   readonly obstacle?: string
 }
 

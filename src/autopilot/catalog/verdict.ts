@@ -18,7 +18,7 @@ export interface Assessment {
   readonly needsRead: boolean
   /** When the backup was last read, in ms since 1970; 0 for never. */
   readonly readAt: number
-  /** The check result on which the backup's condition is based. */
+  /** The verification result that determined the backup's condition, such as a failed checksum comparison. */
   readonly cause?: Observation
 }
 

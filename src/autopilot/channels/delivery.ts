@@ -75,14 +75,15 @@ export class Delivery {
       const send = (all: readonly Notification[]): Promise<Result<void, Failure>> =>
         channel.send(this.message(id, all), programs)
       let sent = await send(notifications)
-      // If the server rejects the text, as spam filters do, send the title alone. Otherwise this message would block the queue.
+      // If the server rejects an alert's text, as spam filters do, send only the title. Otherwise, the alert would
+      // block all later ones in the queue.
       if (sent.isErr() && sent.error.kind === 'refused')
         sent = await send(notifications.map((notification) => ({...notification, text: REJECTED, nextStep: REJECTED})))
       // A message that reached some of its recipients counts as sent, so that they do not get it twice.
       if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
       else if (sent.isErr()) {
-        // If the message has certainly not been delivered, clear its ID. The next attempt is then free to merge these
-        // alerts with others into a digest.
+        // A retry normally resends the same message with the same ID. If the message was certainly not delivered, clear
+        // the ID, so that its alerts can be merged with newer ones into a digest.
         const isNew = notifications.every(({message: earlier}) => earlier === undefined)
         if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
         const waiting = due.map((notification) => notification.id)

@@ -44,8 +44,8 @@ export interface AlertRules {
  */
 const UNSTABLE_COUNT = 3
 /**
- * A service that kept going up and down counts as stable again once its state has not changed for a while. That time is
- * this fraction of the alert cooldown.
+ * How long a flapping service must keep the same state to count as stable again, as a fraction of the alert cooldown
+ * (the minimum time between alerts).
  */
 const STABLE_FRACTION = 1 / 4
 /**
@@ -67,7 +67,7 @@ const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === 
 const reasonOf = ({text}: SubjectChange): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
 /**
- * Returns the notification that a channel is due to get about one problem, or undefined if the channel is up to date.
+ * Returns the next notification to send to a channel about one problem. Returns undefined if the channel is up to date.
  * @param recorded the problem's events, oldest first
  * @param last the last notification that the channel received about the problem
  */
@@ -107,8 +107,8 @@ export function dueMessage(
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }
-  // For a problem that `homelab doctor` detected, say when it was found rather than since when it exists, because it
-  // may be much older.
+  // The alert for a problem that `homelab doctor` detected says "Found" instead of "Since", because the problem may
+  // have existed long before it was detected.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`
   const texts = problems.map(({text}) => text)
 

@@ -45,7 +45,7 @@ export interface ChannelKind {
   readonly type: string
   /** Describes the channel type in the JSON Schema and in the configuration reference. */
   readonly description: string
-  /** Shown beside the type in the menu of `autopilot add alert`. */
+  /** A short note about this type of notification channel, shown in the menu of `autopilot add alert`. */
   readonly menuNote?: string
   readonly settings: ChannelSettings
   /**

@@ -248,8 +248,8 @@ export class Outbox {
   }
 
   /**
-   * Handles a resolved problem. Unmutes the service if it was muted until its recovery. If the problem's alert was
-   * never sent, the recovery notification is dropped too.
+   * Handles a resolved problem, and ends a mute that was to last until the service recovered. If the problem's alert
+   * was muted or postponed and never sent, no recovery notification is sent either.
    */
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot

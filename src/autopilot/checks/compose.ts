@@ -6,7 +6,7 @@ import {problemOf} from './command.js'
 import type {CheckKind} from './kind.js'
 
 interface ComposeCheck extends HealthCheck {
-  /** Folder or file of the Compose project. */
+  /** The path of the Docker Compose project's folder or Compose file. */
   readonly path: string
   readonly project?: string
   readonly host?: RemoteHost

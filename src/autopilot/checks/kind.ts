@@ -31,7 +31,7 @@ export interface CheckedService {
   readonly name: string
   /** Parses the `host` setting of a health check. Default: the host of the service. */
   hostOf(host: string | undefined): {readonly host?: RemoteHost}
-  /** Returns the plugin that a health check's settings name. Default: the plugin of the service. */
+  /** Returns the plugin that is configured for a health check. Default: the service's own plugin. */
   pluginOf(settings: object): Plugin
 }
 
@@ -74,8 +74,8 @@ export interface CheckKind {
    */
   hostOf?(check: HealthCheck): string
   /**
-   * Returns the server that the health check sends its query to, if that is not the host being checked. An example is a
-   * DNS server. Every network check must implement this method or `hostOf`.
+   * Returns the server that a health check queries, such as a DNS server, if that is not the host being checked. Every
+   * network check must implement either this method or `hostOf`.
    */
   serverOf?(check: HealthCheck): string
   /**
@@ -83,7 +83,7 @@ export interface CheckKind {
    * query strings and command arguments, which may be secret.
    */
   targetOf(check: HealthCheck): string | undefined
-  /** Runs the health check, and returns the problem that it found. */
+  /** Runs the health check. Returns why it failed, or undefined if it passed. */
   find(check: HealthCheck, means: HealthCheckContext): Promise<Problem>
   /**
    * Checks the parts of a service, such as its disks, each of which gets its own alerts. Returns undefined if their

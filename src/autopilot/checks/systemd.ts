@@ -24,7 +24,7 @@ export function unitCheck(unit: string) {
   return {type: command.type, command: ['systemctl', 'is-active', '--', unit], outputs: ['active']}
 }
 
-/** The output of `systemCheck` in a guest without systemd, such as Alpine or OpenWrt. */
+/** The text that the systemd health check prints in a guest without systemd, such as Alpine or OpenWrt. */
 export const NO_SYSTEMD = 'no systemd'
 
 /**

@@ -155,8 +155,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   const planFrom = (backup: Backup) =>
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
-  // Damage in the backup may first show up here, when the data is read. Planning the restore only read the list of
-  // files.
+  // Fall back to the backup's other copies here too. Planning the restore read only the file list, so damaged data may
+  // not show up until now.
   const apply = (): Async<ChosenFile> =>
     withCopies(context, planned.backup, (backup) =>
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
@@ -181,7 +181,7 @@ export function performRestore(
   shown: readonly string[] = [],
 ): Async<RestoreResult> {
   return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
-    // For a guest, the warnings were already printed with the restore plan.
+    // Print the warnings only for a file restore. For a guest, they have already been printed.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
     const added = (restored.warnings ?? []).filter((warning) => !shown.includes(warning))
     if (isFiles) for (const warning of added) await command.warning(warning)

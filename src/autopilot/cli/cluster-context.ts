@@ -89,14 +89,17 @@ export interface ClusterMismatch {
   readonly configured: string
   /** The name of the cluster that the user probably meant to use, for display in messages. */
   readonly other: string
-  /** The name to pass to `--context`. Set only if the intended cluster is not the current context. */
+  /**
+   * The value to suggest for `--context`, to select the cluster that the user probably meant. Absent if that cluster is
+   * already the current context.
+   */
   readonly context?: string
 }
 
 /**
- * Detects that the config file uses a different cluster than the user's current context (saved connection). Returns
- * undefined if both have an endpoint in common, or if either is missing. Using the simulator also counts as a mismatch
- * if the user has logged in to a real cluster.
+ * Detects whether the config file uses a different cluster than the user's current context (saved connection). Returns
+ * undefined if the two share an API endpoint, or if either is not configured. It is also a mismatch if the config file
+ * uses the simulator although the user has logged in to a real cluster.
  * @param typed the value of `--context`
  */
 export async function clusterMismatch(

@@ -72,7 +72,7 @@ export interface RunTexts<T> {
   readonly title: string
   done(result: T): string
   readonly nothing: string
-  /** Set if the first failure ends the run. The command then uses that failure's exit code. */
+  /** Set if the run stops at the first service that fails. The command then exits with that failure's exit code. */
   readonly stopsAtFailure?: true
   /**
    * Set for runs that take hours. Their progress is then printed phase by phase, even if the output is not a terminal.
@@ -96,7 +96,7 @@ const {env: _, ...context} = globalFlags.context
 type Values = Record<string, unknown>
 
 /**
- * Thrown to stop a command on this machine after it has been forwarded to the autopilot's container and has run there.
+ * Thrown to end a command on this machine, because the command has already run in the autopilot's container instead.
  */
 class Forwarded extends Error {
   constructor(readonly exitCode: number) {
@@ -217,7 +217,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.#loaded
   }
 
-  /** Makes the next call of `settingsWithGuests` reload the cluster's guest list. */
+  /** Discards the cached settings, so that the cluster's guest list is fetched again when it is next needed. */
   protected reloadGuests(): void {
     this.#loaded = undefined
   }
@@ -243,8 +243,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       ...more,
     }).andThrough(({approved, file}) => {
       if (!this.needsCurrentFile || approved?.isCurrent !== false) return ok()
-      // A config file that has changed since the user approved it gives the same exit code as one that was never
-      // approved.
+      // Use the same exit code whether the user never approved the config file, or the file has changed since its
+      // approval.
       return err<never, Failure>({...changedSinceApproval(file), kind: 'not-found'})
     })
   }
@@ -380,7 +380,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     return isSimulated(found.unwrapOr(undefined), this.environment, file)
   }
 
-  /** Opens the autopilot with the config file that a run was started with. */
+  /** Returns an autopilot that uses the same config file as the given run. */
   protected async openFor(run: string, autopilot: Autopilot): Promise<Autopilot> {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
@@ -448,8 +448,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // A name can match both a service and the guest of another service. Prefer the service if it has no other name,
-      // because the user could not select it otherwise.
+      // A name may match both a service and the guest of a different service. Prefer the service with that name, unless
+      // the user can also select it by its own guest's name.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -519,13 +519,13 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // A backup run is followed by a separate copy run. If the interruption came after the backup run had ended, suggest
-    // `resume` without that run's ID.
+    // Leave the run ID out of the suggested `resume` command if this run has already ended. The interruption then hit
+    // the follow-up run that copies the new backups.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
-    // Skip the run's full report if another process is executing part of the same run, because its results would be
-    // missing.
+    // Do not print the run's full report if another process is executing some of its steps. The report would lack the
+    // results of those steps.
     const isShared = results.some(
       (result) => !result.ok && result.error.kind === 'locked' && result.error.details?.['run'] === run,
     )
@@ -582,8 +582,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    * cluster.
    */
   async #connect(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
-    // On the first call, reuse the connection that was opened to fetch the guest list. Later calls reconnect, because
-    // the cluster may have changed since.
+    // On the first call, reuse the cluster connection that fetched the guest list. Later calls reconnect, because the
+    // cluster may have changed in the meantime.
     const connected = this.#connected
     this.#connected = undefined
     return connected ?? this.#newConnection(settings)

@@ -23,9 +23,9 @@ const LINGER = 'loginctl enable-linger  # keeps the service running after you lo
 export interface Unit {
   readonly file: string
   readonly text: string
-  /** Commands that start the service. */
+  /** The commands that start the autopilot's systemd unit. */
   readonly next: readonly string[]
-  /** The command that restarts the service if it is running. */
+  /** The command that restarts the autopilot's systemd unit if it is running. */
   readonly restart: string
 }
 
@@ -34,7 +34,8 @@ export interface Unit {
  * @param root the installation folder of the package
  */
 export function ownProgram(root: string): readonly string[] {
-  // The standalone binary keeps the package in a virtual folder, and needs no script argument.
+  // The standalone binary is started directly, without the path of a script. It is recognized by its virtual
+  // installation folder.
   return root.startsWith('/$bunfs/') ? [process.execPath] : [process.execPath, `${root}/bin/run.js`]
 }
 
@@ -118,9 +119,9 @@ export function phoneAccessText(environment: AppEnvironment, fileWords: string):
 }
 
 /**
- * Says whether a daemon is running, and how to start one.
- * @param processId of the daemon; undefined if there is none
- * @param fileWords the flag `--file FILE`, or an empty text
+ * Returns a message that says whether the daemon is running, and if not, how to start it.
+ * @param processId the daemon's PID; undefined if it is not running
+ * @param fileWords the flag `--file FILE`, or an empty string
  */
 export function daemonText(processId: number | undefined, fileWords: string): string {
   return processId === undefined

@@ -12,7 +12,7 @@ export abstract class MuteCommand extends AutopilotCommand {
    */
   protected async alertName({health, settings, state}: Autopilot, name: string): Promise<string> {
     const monitored = [...settings.services, ...health.last().values()].map((subject) => subject.name)
-    // A service can still be muted after it was removed from the config file.
+    // Also accept the names of muted services, because a mute can outlast the service's entry in the config file.
     const names = new Set([...monitored, ...state.messages.mutes().keys()])
     const known = [...names].map((known) => ({name: known}))
     const [found] = await this.named(known, [name])

@@ -132,7 +132,10 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
     .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
 }
 
-/** Returns the text that follows "roll back" in a message, for example `dns to its state from DATE`. */
+/**
+ * Describes the target of a rollback, for example `dns to its state from DATE`. Messages put "roll back" in front of
+ * this text.
+ */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)

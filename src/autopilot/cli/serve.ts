@@ -107,7 +107,7 @@ export function reachableHosts(host: string, names: readonly string[], interface
 
 /** Returns the host names that the dashboard accepts in requests. The first one is the address that it listens on. */
 export function allowedHosts(flags: ServeFlags, {dashboardUrl = ''}: {readonly dashboardUrl?: string}): string[] {
-  // Alerts and login links use `dashboard.url`, so its host must work without `--host`.
+  // Always accept the host name in the `dashboard.url` setting, because alerts and login links point to that URL.
   const configured = URL.canParse(dashboardUrl) ? [new URL(dashboardUrl).hostname.replaceAll(/[[\]]/g, '')] : []
   return [addressOf(flags.listen).host, 'localhost', ...(flags.host ?? []), ...configured]
 }

@@ -29,7 +29,7 @@ export class SettingsWatch {
   private problem = ''
   private guestsAt = Number.NEGATIVE_INFINITY
   private used: string
-  /** The versions of the config file that the last finished call of `next` has seen. */
+  /** The config file's checksums when it was last read, used to detect later changes. */
   private seen: readonly string[]
 
   constructor(
@@ -43,7 +43,7 @@ export class SettingsWatch {
     autopilot.fileProblem = ''
   }
 
-  /** True if the config file was edited or approved since the last call of `next`. Sends no requests to the cluster. */
+  /** True if the config file was edited or approved since it was last read. Sends no requests to the cluster. */
   hasChanged(): boolean {
     return this.versions().some((version, index) => version !== this.seen[index])
   }
@@ -91,7 +91,8 @@ export class SettingsWatch {
         hint: `To approve the config file: homelab config trust ${shellWord(file)}`,
       })
     if (alone.value.guests === undefined) return alone
-    // Reopen the autopilot after a change, because the new config file may name another cluster.
+    // If the config file has changed, create a new autopilot instance, because the file may now point to a different
+    // cluster.
     const autopilot = isChanged ? await this.reader.open(alone.value) : this.autopilot
     const guests = await autopilot.part(AllGuests).refresh(await autopilot.cluster())
     return this.reader.load(guests.unwrapOr([]))

@@ -43,7 +43,7 @@ function remember(marker: string, isSimulator: boolean): void {
   }
 }
 
-/** Returns the simulated hosts. The simulator is contacted only when a host is used. */
+/** Returns the simulator's stand-ins for real hosts. The simulator is not contacted until one of them is used. */
 export function simulatedHosts(cluster: () => Promise<Result<Pve, Failure>>): SimulatedHosts {
   const use = async <T>(work: (hosts: SimulatedHosts) => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> => {
     const pve = await cluster()

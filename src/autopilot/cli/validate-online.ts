@@ -21,7 +21,7 @@ export interface OnlineReport {
   readonly isValid: boolean
   /** The human-readable output of `validate --online`. */
   readonly lines: readonly string[]
-  /** Additional fields of the JSON output. */
+  /** Additional fields for the JSON output of `autopilot validate --online`. */
   readonly details: object
 }
 
@@ -82,7 +82,7 @@ export async function validateOnline(
   const unsupported = hosts.problems.filter(
     (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
   )
-  // Estimate the space needed only after the checks, because they refresh the list of existing backups.
+  // Estimate the space for backups last, because the checks above refresh the list of existing backups.
   const estimates = autopilot.part(StorageEstimates)
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))

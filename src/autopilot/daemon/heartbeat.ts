@@ -21,7 +21,10 @@ export class Heartbeat {
     this.begin()
   }
 
-  /** Call this after each batch of health checks. The heartbeat is sent once all batches of the round have finished. */
+  /**
+   * Records that a batch of health checks has finished. After the last batch of a round, sends the heartbeat to the
+   * external monitor.
+   */
   async after(batch: number): Promise<void> {
     this.#left.delete(batch)
     if (this.#left.size > 0) return

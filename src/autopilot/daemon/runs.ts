@@ -243,8 +243,8 @@ export class DaemonRuns {
    */
   unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // `autopilot deploy` blocks jobs and restarts the daemon before unblocking them. So ignore the block at startup, or
-    // unfinished jobs would not be resumed.
+    // When the daemon starts, resume unfinished jobs even if new jobs are blocked. `autopilot deploy` restarts the
+    // daemon before it lifts its block, so these jobs would otherwise not be resumed.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
@@ -335,7 +335,7 @@ export class DaemonRuns {
   }
 }
 
-/** Lists every service of a run for its log entry, so that `autopilot logs SERVICE` finds the entry. */
+/** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */
 function summary(results: RunResult<object>['results']): string {
   const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
   const failed = results.filter(({ok}) => !ok).map(({target}) => target)
@@ -344,9 +344,10 @@ function summary(results: RunResult<object>['results']): string {
 }
 
 /**
- * True if a job run should be resumed: its process was killed, or some steps could not run yet. False if the user
- * stopped it.
- * @param isRestore true to also count steps with an unknown outcome, because an in-place restore must be completed
+ * True if a run should be resumed, because its process was killed or some of its steps could not run yet. False if the
+ * user stopped the run.
+ * @param isRestore true to also resume after a step with an unknown outcome, because an in-place restore must be
+ * completed
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
   const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')

@@ -15,7 +15,7 @@ import type {Action, ActionPlan, Site} from './site.js'
 
 type Reply = Response | Promise<Response>
 
-/** The helpers that all routes use to render a page. */
+/** The helpers that all dashboard routes use to render a page. */
 export interface Pages {
   readonly site: Site
   readonly clock: () => PageClock
@@ -27,7 +27,7 @@ export interface Pages {
 interface Planned {
   readonly action: Action
   readonly plan: ActionPlan
-  /** A hash of the action's preview. Two previews have the same hash only if they describe the same effect. */
+  /** A hash of a dashboard action's preview. It changes if the action would have a different effect. */
   readonly digest: string
 }
 

@@ -17,7 +17,7 @@ import type {Site} from './site.js'
 
 const HEARTBEAT_MS = 15_000
 
-/** The data that the pages and the API share. */
+/** The data sources that the dashboard's pages and its JSON API share. */
 export interface DataSources {
   readonly facts: Facts
   readonly cluster: ClusterCache

@@ -21,7 +21,7 @@ import {rangeOf} from './request.js'
 
 const MAX_SENT_ALERTS = 200
 
-/** Adds the routes of the pages in the menu, and of the pages of single services and runs. */
+/** Adds the dashboard's routes: one for each page in the menu, and the detail pages for services and runs. */
 export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources: DataSources): void {
   const {clock, show, showError, site} = pages
   const {cluster, facts, pushUrl, slow} = sources

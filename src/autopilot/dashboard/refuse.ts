@@ -3,7 +3,7 @@ import type {ContentfulStatusCode} from 'hono/utils/http-status'
 
 import {exitCodeOf, failureDocument, type Failure} from '../../domain/failure.js'
 
-/** Maps the exit code of a failure to an HTTP status. All other exit codes map to 500. */
+/** Maps the CLI exit code of a failure to an HTTP status. Exit codes that are not listed map to 500. */
 const STATUS: Readonly<Record<number, ContentfulStatusCode>> = {2: 400, 4: 403, 5: 404, 6: 409, 8: 400}
 
 export function statusOf(failed: Failure): ContentfulStatusCode {

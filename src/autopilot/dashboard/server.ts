@@ -68,7 +68,7 @@ export function startDashboard(
 
 interface Listener {
   readonly server: net.Server
-  /** Ends all connections. */
+  /** Closes all client connections of the dashboard server. */
   readonly disconnect: () => void
 }
 

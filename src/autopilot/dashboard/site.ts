@@ -7,9 +7,11 @@ import type {Credentials} from './access/scopes.js'
 export interface Site {
   /** Starts a run in the background, and returns the run's ID. */
   readonly start: (kind: string, services: readonly string[]) => Result<string, Failure>
-  /** The actions that users can run on a service, by the last segment of their URL. */
+  /**
+   * The dashboard actions that users can run on a service, such as a backup. Each key is the action's name in its URL.
+   */
   readonly actions: Readonly<Record<string, Action>>
-  /** Applies any change to the config file that was saved before the call. Absent if the settings never change. */
+  /** Reloads the config file if it has changed. Absent if the dashboard runs with fixed settings. */
   readonly reloadSettings?: () => Promise<void>
   /** Receives internal errors. The dashboard never shows their details to users. */
   readonly onError: (error: Error) => void
@@ -31,13 +33,13 @@ export interface Access {
 export interface Action {
   /** Text of the action's button, such as `Back up`. */
   readonly label: string
-  /** Overrides the label for some services. */
+  /** Returns a button text specifically for this service, or undefined to use the default text. */
   labelFor?(service: ServiceSettings): string | undefined
   /** True if the action replaces data or interrupts the service. Its buttons are red. */
   readonly isDestructive?: boolean
   fits(service: ServiceSettings): boolean
   /**
-   * Checks and describes the action without changing anything.
+   * Validates a dashboard action and returns its preview, without changing anything.
    * @param chosen the values of the form fields; missing fields use their defaults
    */
   plan(service: ServiceSettings, chosen: Readonly<Record<string, string>>): Promise<Result<ActionPlan, Failure>>
@@ -45,16 +47,16 @@ export interface Action {
 
 export interface ActionPlan {
   /**
-   * Describes the effect of the action, like `--dry-run`. The server refuses to start the action if this text or
-   * `command` has changed since the user saw it.
+   * The preview of a dashboard action, like the output of `--dry-run`. The server refuses to start the action if this
+   * text or the equivalent CLI command has changed since the user saw it.
    */
   readonly text: string
-  /** Overrides the action's label on the confirmation button. */
+  /** The text of the confirmation button. Defaults to the label of the dashboard action. */
   readonly label?: string
   readonly warnings?: readonly string[]
   /** The CLI command that does the same as this dashboard action. */
   readonly command: string
-  /** The form fields that the user can change. */
+  /** The options of the dashboard action, shown as form fields. */
   readonly fields?: readonly Field[]
   /** The name that the user must type to confirm an action that overwrites data. */
   readonly answer?: string

@@ -9,7 +9,7 @@ import type {Database} from './engine.js'
 import {DUMPS} from './manifest.js'
 import type {Outcome, Stage} from './outcome.js'
 
-/** Returns the folder in the backup for the dump of a database. It is the same in every backup. */
+/** Returns the folder inside a backup that holds a database's dump. The path is the same in every backup. */
 export function dumpFolder({engine, name}: Database): string {
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 8)
   const label = posix.basename(name.replace(/\/_data(?:\/.*)?$/, '')).replaceAll(/[^\w.-]/g, '_')

@@ -81,8 +81,8 @@ export function captureSqlite(database: Database, path: string, stage: Stage): A
 }
 
 /**
- * Checks an SQLite database in place, without a copy, because nothing has written to it for days. Fails like
- * `Shell.run`.
+ * Checks the integrity of an idle SQLite database directly on its live file. No copy is needed, because nothing has
+ * written to it for days. Fails like `Shell.run`.
  */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
   return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
@@ -101,7 +101,10 @@ function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteChe
   })
 }
 
-/** Runs work with the host's SQLite tools, or else with sqlite3 from the application's image. */
+/**
+ * Calls `use` with a shell that can run SQLite. It prefers the host's SQLite tools. If there are none, it tries a
+ * temporary container made from the application's image.
+ */
 function withSqliteTool<T>(
   path: string,
   work: string,

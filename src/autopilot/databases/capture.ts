@@ -31,7 +31,7 @@ done`
 export interface CaptureOptions {
   /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */
   readonly previous: readonly Component[] | undefined
-  /** Called if a container or unit may still be paused or stopped. */
+  /** Called if a container or systemd unit was paused or stopped for the backup, and may not be running again. */
   readonly onNotResumed: (failed: Failure) => void
 }
 
@@ -105,7 +105,8 @@ function captureWithEngineTools(
   const plain: Outcome = {database, method: 'files'}
   if (engine === 'sqlite' && path !== undefined) {
     if (!activity.isIdle) return captureSqlite(database, path, stage)
-    // An idle database needs no new check if an earlier backup has checked it since its last change.
+    // Skip the integrity check of an idle database if the previous backup found no problem with it. The database has
+    // not changed since.
     const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
     return isChecked || activity.hasJournal ? okAsync(plain) : checkIdleSqlite(database, path, stage)
   }
@@ -115,8 +116,8 @@ function captureWithEngineTools(
   const {host} = stage
   return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
     withSession(database, dumper, {host, writers}, (session) =>
-      // A failed dump of a reachable server is always a problem: the server may be damaged even if its files do not
-      // change.
+      // Always report a problem if the database server is reachable but its dump fails. The database may be damaged,
+      // even if its files do not change during the backup.
       inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
         ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
       ),
@@ -139,13 +140,14 @@ function dumpProblem({hint, message}: Failure): NonNullable<Outcome['problem']> 
 function needsInterruption({database: {engine, path}, method, obstacle}: Outcome, {isIdle}: Activity): boolean {
   if (method !== 'files' || path === undefined) return false
   if (engine === 'sqlite') return obstacle !== undefined
-  // An unknown engine may write through a memory map, which leaves the times of its files unchanged.
+  // An unknown database engine always needs to be paused or stopped, even if it looks idle. It may write through a
+  // memory map, which does not update file timestamps.
   return engine === 'other' || !isIdle
 }
 
 /**
- * Pauses or stops these databases once, and copies all their files to the staging folder. Returns the updated result
- * for each database.
+ * Pauses or stops these databases together, and meanwhile copies their files to the staging folder. Returns the updated
+ * result for each database.
  */
 function captureDuringInterruption(
   outcomes: readonly Outcome[],

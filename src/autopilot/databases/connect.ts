@@ -74,8 +74,9 @@ export function withSession<T>(
 }
 
 /**
- * Returns a shell that runs as another user, without the environment of the autopilot. It needs root.
- * @param wrapper a program that runs the rest of the command, such as `unshare --net`
+ * Returns a shell that runs commands as another user, without the autopilot's environment variables. Switching users
+ * requires root.
+ * @param wrapper a command to run everything under, such as `unshare --net`
  */
 export function userShell(host: Shell, user: string, dataPath: string, wrapper: readonly string[] = []): Shell {
   const [uid, gid] = user.split(':')

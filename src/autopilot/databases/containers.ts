@@ -50,8 +50,8 @@ export interface Writer {
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean
   /**
-   * The path as the container sees it. Absent if the container mounts only a subfolder or a single file of the host
-   * path.
+   * The location of the host path inside the container. Absent if the container mounts only a part of it, such as a
+   * subfolder or a single file.
    */
   readonly path?: string
   /** The mounted directory or file on the host. */

@@ -50,8 +50,8 @@ export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined
   readonly declared?: readonly DeclaredDatabase[] | undefined
   /**
-   * A file name that always counts as an SQLite database, even without the header, which encrypted databases lack.
-   * Exclude patterns do not apply to it.
+   * Files with this name always count as SQLite databases, even if they are encrypted and so have no SQLite header.
+   * Exclude patterns do not apply to them.
    */
   readonly sqliteName?: string | undefined
   /**
@@ -83,7 +83,7 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
     const files = [...new Set([...tagged(records, 'sqlite'), ...known])]
       .filter((file) => !directories.some(({path}) => isWithin(file, path)))
       .map((path) => ({engine: 'sqlite' as const, path}))
-    // A name that is not valid UTF-8 cannot be passed to a program.
+    // Skip paths that are not valid UTF-8, because they cannot be passed to a program as arguments.
     const candidates = [...directories, ...files].filter(({path}) => isSelected(path) && !path.includes('\uFFFD'))
     const candidatePaths = candidates.map(({path}) => path)
     const included = yield* withoutExcluded(candidatePaths, search, programs)

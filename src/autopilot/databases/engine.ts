@@ -8,7 +8,9 @@ export interface Database {
   readonly engine: EngineName
   /** Identifies the database within its service: its path, or `postgresql://db.lan:5432/app`. */
   readonly name: string
-  /** The data directory or file on the host. Absent for a server that is reached through the network. */
+  /**
+   * The database's data directory or file on the host. Absent for a database server that is reached over the network.
+   */
   readonly path?: string
   readonly host?: RemoteHost | undefined
   readonly declared?: DeclaredDatabase
@@ -20,7 +22,7 @@ export type RowCounts = Readonly<Record<string, number>>
 /** Describes a database dump. This metadata is stored in the backup, so treat it as untrusted when reading it back. */
 export interface DumpContents {
   readonly tables: RowCounts
-  /** The settings that the engine needs to recreate the server, such as its version and locale. */
+  /** The settings that are needed to recreate the database server, such as its version and locale. */
   readonly settings: Readonly<Record<string, string>>
   /** Databases that were left out of the dump, because the database user may not read them. */
   readonly skipped?: readonly string[]

@@ -15,7 +15,10 @@ const OPEN_FILES = String.raw`{
   timeout 20 find -L /proc/[0-9]*/fd -maxdepth 1 -printf '%D:%i %p\n'
   timeout 20 find -L /proc/[0-9]*/cwd -maxdepth 0 -printf '%D:%i %p\n'
 } 2>/dev/null | grep -v " /proc/$PPID/"; true`
-/** Prints the inodes of each path on stdin and of the files directly in it. */
+/**
+ * Shell script that reads paths from stdin. It prints the inode of each path, and of each file directly inside that
+ * path.
+ */
 const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
 
 /**

@@ -38,7 +38,7 @@ export function interruptionOf(
   writers: readonly Writer[],
 ): Interruption | undefined {
   if (consistency === undefined) return undefined
-  // If someone else has already paused a container, do not resume it afterwards.
+  // Skip containers that someone else has already paused, so that they are not resumed after the backup.
   const running = writers.filter(({isPaused}) => !isPaused)
   if (running.length === 0) return unit === undefined ? undefined : {consistency, kind: 'unit', targets: [unit]}
   return {
@@ -61,7 +61,7 @@ export function whileInterrupted<T>(
   work: () => Async<T>,
 ): Async<T> {
   const [interrupt, resume] = COMMANDS[consistency][kind]
-  // A unit that is not running must stay stopped.
+  // If the systemd unit is not running, leave it alone, so that it is not started after the backup.
   const guard = kind === 'unit' ? 'systemctl is-active --quiet -- "$@"' : 'true'
   const script = `trap '' HUP INT TERM PIPE
 ${guard} || { echo interrupted; read -r line; echo held; exit; }

@@ -38,9 +38,12 @@ id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
 /** A dump that is ready to be loaded on a host. */
 export interface DumpToLoad {
   readonly dump: StoredDump
-  /** The folder with the files of the dump. */
+  /** The folder that contains the files of the database dump. */
   readonly folder: string
-  /** The image whose programs load the dump. Absent if the host's programs load it. */
+  /**
+   * The Docker image with the database programs that load the dump. If absent, the programs installed on the host are
+   * used.
+   */
   readonly image?: string | undefined
 }
 
@@ -73,8 +76,8 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
-    // Load the dump into a subdirectory first. Database servers initialize only an empty directory, and this one has
-    // entries such as `lost+found`.
+    // Load the dump into a new subdirectory, and move the result up afterwards. Database servers need an empty data
+    // directory, but the real one has entries such as `lost+found`.
     const inner = `${directory}/${SUBDIRECTORY}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
     const summary = yield* loadIntoEmpty(load, inner, directory, host)
@@ -84,8 +87,8 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
 }
 
 /**
- * Loads a dump into an empty data directory.
- * @param key identifies the temporary container
+ * Loads a database dump into an empty data directory.
+ * @param key identifies the temporary Docker container that loads the dump
  */
 function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key: string, host: Shell): Async<string> {
   const {container, user = NOBODY} = dump

@@ -6,7 +6,7 @@ import type {RowCounts} from './engine.js'
 
 /** The file in `METADATA_FOLDER` that describes the databases of a backup. */
 export const MANIFEST = 'databases.json'
-/** The folder in `METADATA_FOLDER` with one folder per dump. */
+/** The subfolder of a backup's metadata folder that holds the database dumps, each in a folder of its own. */
 export const DUMPS = 'databases'
 
 const matching = (pattern: RegExp) => z.string().check(z.regex(pattern))
@@ -19,13 +19,13 @@ const dumpSchema = z.object({
   name: z.string(),
   /** The data directory on the host. Absent for a server that was reached through the network. */
   path: z.optional(absolutePath),
-  /** Name of the dump's folder. */
+  /** Name of the folder that holds this database dump. */
   folder: matching(/^\w[\w.-]*$/),
-  /** `UID:GID` of the data directory, as the server saw it. */
+  /** The owner of the database's data directory as `UID:GID`, as seen by the database server. */
   user: z.optional(matching(/^\d+:\d+$/)),
   /**
-   * The container that made the dump; absent if the host's programs did. `path` is the data directory inside the
-   * container.
+   * The container in which the database was dumped. Absent if it was dumped directly on the host. `path` is the data
+   * directory inside the container.
    */
   container: z.optional(z.object({image: imageName, digest: z.optional(imageName), path: z.optional(absolutePath)})),
   contents: z.object({tables: rowCounts, settings: z.record(z.string(), z.string())}),

@@ -7,7 +7,7 @@ import {interruptionOf} from './interruption.js'
 import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
-/** The staging area in which the databases of one backup are captured. */
+/** The temporary folder that collects the database dumps and copies for one backup, with its host and service. */
 export interface Stage {
   readonly service: ServiceSettings
   readonly host: Shell
@@ -24,7 +24,9 @@ export interface Problem {
 export interface Outcome {
   readonly database: Database
   readonly method: CaptureMethod
-  /** The paths in the staging folder that replace the database's original files. */
+  /**
+   * The paths of the database's copied files in the staging folder. The backup stores these instead of the live files.
+   */
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts

@@ -44,7 +44,8 @@ function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings
     if (path !== undefined && isIdle && engine !== 'other') return ok({...named, method: 'files'})
     const interruption = path === undefined ? undefined : interruptionOf(service, writers)
     if (interruption !== undefined) return ok({...named, method: interruption.consistency})
-    // A data directory without a running server belongs to a stopped server, an old copy or a base backup.
+    // If no database server uses this data directory, it belongs to a stopped server or is an old copy. Its files can
+    // then be backed up as they are, unless another process has them open.
     const isStopped = path !== undefined && dumper !== undefined && writers.length === 0
     if (isStopped && (await checkClosed([database], host)).isOk()) return ok({...named, method: 'files'})
     const obstacle = login?.isErr() === true ? login.error : undefined

@@ -25,7 +25,10 @@ const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 /** Shell script that copies the SQLite database $1 and its WAL file to $2. */
 const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
 
-/** A restored copy of `METADATA_FOLDER`. It may be missing, as in older backups. */
+/**
+ * The location of a backup's restored metadata folder, which holds its database dumps. Older backups may not have this
+ * folder.
+ */
 export interface Metadata {
   readonly folder: string
   readonly host?: RemoteHost | undefined
@@ -45,9 +48,12 @@ export interface LoadedDatabases {
 export type ImageOf = (id: string) => string | (() => Async<string>)
 
 export interface DatabaseTargets {
-  /** Returns where a path of the backup is restored, or undefined if the restore must not write there. */
+  /**
+   * Maps a path in the backup to the path that it is restored to. Returns undefined if the restore must not write
+   * there.
+   */
   pathOf(stored: string): string | undefined
-  /** Maps a recorded image ID to the image on this host. Default: the same ID. */
+  /** Maps a Docker image ID from the backup to the matching image on this host. Default: the same ID. */
   readonly imageOf?: ImageOf | undefined
 }
 
@@ -76,7 +82,7 @@ export function prepareDatabases(
       }
 
       if (dump.container === undefined && /^0+:/.test(dump.user ?? ''))
-        return fail('refused', `${titleOf(dump)} would be loaded as root, which is unsafe`, {
+        return fail('refused', `the dump of ${titleOf(dump)} would be loaded as root, which is unsafe`, {
           hint: 'Restore with --to DIR, and load the dump by hand',
         })
       // Remove any temporary database server left by a killed restore, because it would keep writing to the data
@@ -148,7 +154,7 @@ export function testDatabases(
 function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: Shell): Async<LoadedDatabases> {
   const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))
   const realRoot = fs.realpathSync(root)
-  // A symbolic link among the restored files could point to a live database on this machine.
+  // Do not follow symbolic links among the restored files, because they could point to a live database on this machine.
   const isInside = (file: string): boolean =>
     fs.existsSync(file) && fs.realpathSync(file) === realRoot + file.slice(root.length)
   const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0

@@ -11,11 +11,11 @@ const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2;
 export interface ScriptOptions {
   /** The script's arguments `$1`, `$2` and so on. They must not contain secrets. */
   readonly args?: readonly string[]
-  /** Text for stdin, which is the way to pass a secret. */
+  /** Text to send to the script's stdin. Use this to pass secrets. */
   readonly input?: string
-  /** File on the host for stdin, instead of `input`. */
+  /** A file on the host that the script reads as its stdin. It takes the place of the `input` text. */
   readonly inputFile?: string
-  /** File on the host that receives stdout. */
+  /** A file on the host to which the script's stdout is written. */
   readonly outputFile?: string
 }
 
@@ -24,9 +24,12 @@ export class Shell {
   constructor(
     readonly programs: Programs,
     readonly host: RemoteHost | undefined,
-    /** The data directory or file as the scripts see it. Absent for a server that is reached through the network. */
+    /**
+     * The path of the database's data directory or file, as seen by the scripts (for example, inside a container).
+     * Absent for a database that is reached over the network.
+     */
     readonly dataPath: string | undefined,
-    /** The command that wraps each script's `sh` call, such as `docker exec -i ID`. */
+    /** The command to put in front of `sh`, for example `docker exec -i ID` to run the scripts in a container. */
     private readonly prefix: readonly string[] = [],
   ) {}
 
@@ -45,15 +48,15 @@ export class Shell {
     return new Shell(this.programs.uninterruptible(), this.host, this.dataPath, this.prefix)
   }
 
-  /** Returns a shell on the same host, outside of any container. */
+  /** Returns a shell that runs scripts directly on the host instead of in the database's container. */
   onHost(): Shell {
     return new Shell(this.programs, this.host, undefined)
   }
 }
 
 /**
- * Watches the end of a program's output. `hasPrinted` resolves with true once it contains `word`, or with false when
- * the program exits.
+ * Waits for a program to print `word`. `hasPrinted` resolves to true when it does, or to false if the program exits
+ * first.
  */
 export function watchOutput(
   {ended, process: child}: Running,

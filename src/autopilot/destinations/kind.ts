@@ -3,18 +3,20 @@ import type {Destination} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
 import type {Target} from '../settings/target.js'
 
-/** A kind of destination, registered in `list.ts`. */
+/**
+ * The driver for one type of backup destination, such as restic repositories. All drivers are registered in `list.ts`.
+ */
 export interface DestinationKind {
-  /** True if this driver handles the given service and destination settings. */
+  /** True if this destination driver is the right one for a service and its backup settings. */
   matches(target: Target): boolean
   /**
-   * Returns the destination's folder or URL, which is used to detect two destinations with the same address. Absent if
-   * the driver detects that itself.
+   * Returns the destination's folder or URL, so that two destinations with the same address can be detected. A driver
+   * that detects such duplicates itself omits this method.
    */
   addressOf?(target: Target): string | undefined
   /**
-   * Opens the destination. This is called for every operation, so it must be cheap. Shared state belongs in
-   * `autopilot.part()`.
+   * Opens a backup destination. This is called for every operation, so it must be cheap. To keep state between calls,
+   * use `autopilot.part()`.
    */
   open(target: Target, autopilot: Autopilot): Async<Destination>
 }

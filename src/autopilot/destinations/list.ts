@@ -17,7 +17,7 @@ import {resticRepository} from './restic/destination.js'
 /** All destination drivers. The first one that matches a destination's settings is used. */
 const DESTINATIONS: readonly DestinationKind[] = [proxmoxStorage, resticRepository, archiveFolder]
 
-/** The sources and destinations that ship with the autopilot. */
+/** Provides the built-in drivers for backup sources and backup destinations. */
 export class BuiltInDrivers implements Drivers {
   constructor(private readonly autopilot: Autopilot) {}
 
@@ -45,8 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Refuse to write if two configured destinations have the same address. This is normally detected from their
-      // identical backups, but a new destination has none yet.
+      // Refuse to write if two configured destinations have the same address. Duplicates are normally recognized by
+      // listing the same backups, but a new destination has no backups yet.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

@@ -18,14 +18,14 @@ const MARKER = '.homelab-backups'
 const MAX_MARKER_BYTES = 4096
 /** How long to wait for a folder to respond. It is long enough for a sleeping disk or server to wake up. */
 const RESPONSE_TIMEOUT_MS = 20_000
-/** The errors of a mount whose disk or server has disappeared. */
+/** The error codes that mean the disk or server behind a mounted folder has disappeared. */
 const DISCONNECTED = new Set(['EHOSTDOWN', 'EHOSTUNREACH', 'EIO', 'ENODEV', 'ENOTCONN', 'ENXIO', 'ESTALE', 'ETIMEDOUT'])
 
 /** The root folder of a destination on this machine. */
 export interface MarkedFolder {
   /** The unique ID stored in the backup folder's marker file. Absent if the folder was never used. */
   readonly medium?: string
-  /** Device number of the filesystem on which the folder is, or on which it would be created. */
+  /** Device number of the filesystem that contains the backup folder, or will contain it once it is created. */
   readonly device: number
   /**
    * Fails if the disk has been removed or swapped since the folder was opened. Call it before reporting a backup as
@@ -68,9 +68,9 @@ export function openMarkedFolder(
 }
 
 /**
- * Accepts the disk that is mounted at `root` now, even if /etc/fstab expects another one. Disks that were used earlier
- * stay valid. Fails with `unreachable` if the folder does not respond, with `no-capacity` if it is full, and with
- * `refused` if it is not writable or the run is read-only.
+ * Approves the disk that is now mounted at the backup folder `root` for storing backups, even if /etc/fstab expects
+ * another disk. Previously approved disks can still be used, too. Fails with `unreachable` if the folder does not
+ * respond, with `no-capacity` if it is full, and with `refused` if it is not writable or the run is read-only.
  */
 export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
   return safeTry(async function* () {

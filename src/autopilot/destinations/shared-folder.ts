@@ -5,7 +5,10 @@ import type {FileHandle} from 'node:fs/promises'
 import path from 'node:path'
 
 const {O_CREAT, O_DIRECTORY = 0, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_WRONLY} = fs.constants
-/** `O_NONBLOCK` prevents waiting for a FIFO that replaces the file just before it is opened. */
+/**
+ * Flags for opening an existing file. `O_NONBLOCK` keeps the call from hanging if someone has just replaced the file
+ * with a FIFO.
+ */
 const EXISTING = O_NOFOLLOW | O_NONBLOCK
 /** Flags for creating a file. `O_EXCL` fails on any existing entry, including links. */
 const NEW = O_WRONLY | O_CREAT | O_EXCL
@@ -18,15 +21,21 @@ export const UNFINISHED = '.part'
 export class UnexpectedEntry extends Error {}
 
 export interface ReadOptions {
-  /** Offset of the first byte. */
+  /** The byte offset at which to start reading the file. */
   readonly start?: number
-  /** Offset after the last byte. Default: the size of the file when it is opened, so that a growing file still ends. */
+  /**
+   * The byte offset at which to stop reading (exclusive). Default: the file's size when it is opened, so that reading
+   * ends even if the file keeps growing.
+   */
   readonly end?: number
-  /** Every chunk but the last has exactly this size. Default: 1 MiB. */
+  /** The size of the chunks in which the file is read. Only the last chunk may be smaller. Default: 1 MiB. */
   readonly chunkBytes?: number
-  /** A buffer to reuse for the chunks, as a ring buffer. Its size must be a multiple of `chunkBytes`. */
+  /**
+   * A ring buffer to read the file's chunks into, which avoids allocations. Its size must be a multiple of
+   * `chunkBytes`.
+   */
   readonly memory?: Buffer | undefined
-  /** Read from the storage medium instead of the page cache. */
+  /** If true, the file is read from the disk itself, bypassing the page cache. */
   readonly fromMedium?: boolean
 }
 
@@ -46,7 +55,7 @@ export class SharedFolder {
 
   /**
    * Use `open` or `create` to get an instance.
-   * @param path used only in messages
+   * @param path the folder's path, for use in messages
    */
   private constructor(
     readonly path: string,
@@ -58,9 +67,9 @@ export class SharedFolder {
   }
 
   /**
-   * Opens a folder. The caller closes it.
-   * @param root comes from the config file, so it may contain links
-   * @param subfolders path segments below the root, none of which may be a link
+   * Opens a folder, which the caller must close.
+   * @param root the base folder. It comes from the config file, so it may contain symbolic links.
+   * @param subfolders path segments below the root, none of which may be a symbolic link
    * @returns undefined if the folder does not exist
    */
   static open(root: string, ...subfolders: readonly string[]): SharedFolder | undefined {
@@ -92,7 +101,9 @@ export class SharedFolder {
     this.#descriptor = undefined
   }
 
-  /** Closes the folder as soon as `use` returns or throws, so `use` must be synchronous. */
+  /**
+   * Calls `use` with this folder, and then closes the folder, even after an error. The callback must be synchronous.
+   */
   closeAfter<T>(use: (folder: SharedFolder) => T): T {
     try {
       return use(this)
@@ -101,12 +112,15 @@ export class SharedFolder {
     }
   }
 
-  /** Returns the names of all entries, sorted. */
+  /** Returns the sorted names of all entries in the folder. */
   names(): string[] {
     return this.#at('.', (folder) => fs.readdirSync(folder)).sort()
   }
 
-  /** Describes the entry itself, not the target of a link. Returns undefined if it does not exist. */
+  /**
+   * Returns the stats of a file in this folder, without following symbolic links. Returns undefined if the file does
+   * not exist.
+   */
   stat(name: string): fs.Stats | undefined {
     return this.#at(name, (entry) => fs.lstatSync(entry, {throwIfNoEntry: false}))
   }
@@ -191,7 +205,7 @@ export class SharedFolder {
     return undefined
   }
 
-  /** Renames an entry, or moves it to another folder. A link at either end is moved or replaced, not followed. */
+  /** Renames a file, or moves it to another folder. Symbolic links at the old or new name are never followed. */
   rename(name: string, newName: string, newFolder: SharedFolder = this): void {
     this.#at(name, (from) => newFolder.#at(newName, (to) => fs.renameSync(from, to)))
   }
@@ -216,7 +230,7 @@ export class SharedFolder {
     }
   }
 
-  /** Returns the path of an entry, for messages only. */
+  /** Returns the path of a file in this folder. Use it only in messages, not to access the file. */
   pathOf(name: string): string {
     return path.join(this.path, name)
   }
@@ -277,8 +291,8 @@ export class SharedFolder {
 }
 
 /**
- * Reads an open file without moving its position. Throws if it ends before `end`.
- * @param name for messages
+ * Reads an open file in chunks, without changing its file position. Throws if the file is shorter than expected.
+ * @param name the file name, for error messages
  */
 export async function* chunksOf(file: FileHandle, name: string, options: ReadOptions = {}): AsyncGenerator<Buffer> {
   const {chunkBytes = CHUNK_BYTES, end = (await file.stat()).size, memory, start = 0} = options

@@ -22,7 +22,7 @@ export type Trust = 'changed' | 'signed' | 'unsigned'
  */
 export class SigningKey {
   readonly #private: KeyObject
-  /** The public key, as base64url. */
+  /** The public half of the backup signing key, as base64url. */
   readonly id: string
 
   constructor(seed: Buffer) {
@@ -32,9 +32,9 @@ export class SigningKey {
   }
 
   /**
-   * Reads the key.
+   * Reads the backup signing key from a file.
    * @param create generate the key if the file does not exist
-   * @throws filesystem errors, and if the file is not a key
+   * @throws on filesystem errors, or if the file does not contain a key
    */
   static read(file: string, create: boolean): SigningKey | undefined {
     if (create && !fs.existsSync(file)) {
@@ -43,8 +43,8 @@ export class SigningKey {
       const temporary = `${file}.${randomBytes(4).toString('hex')}.tmp`
       fs.writeFileSync(temporary, `${seed.toString('base64url')}\n`, {flag: 'wx', flush: true, mode: 0o600})
       try {
-        // Publish the key with a hard link. Unlike a rename, a link cannot replace a key that another process has just
-        // created.
+        // Put the new key file in place with a hard link. Unlike a rename, a link cannot overwrite a key that another
+        // process has just created.
         fs.linkSync(temporary, file)
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
@@ -59,7 +59,7 @@ export class SigningKey {
     return importKey(seed.toString('base64url'))
   }
 
-  /** Returns the public key and the signature of a manifest, separated by a dot. */
+  /** Signs a backup's manifest. Returns the public key and the signature, separated by a dot. */
   sign(manifest: object): string {
     return `${this.id}.${sign(null, textOf(manifest), this.#private).toString('base64url')}`
   }

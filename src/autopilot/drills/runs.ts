@@ -14,7 +14,7 @@ export interface DrillOptions extends RunOptions {
 
 export interface ManualStep {
   readonly done: boolean
-  /** A note from the user who carried out the step. */
+  /** A note from the user who carried out this manual step of the drill. */
   readonly finding?: string
 }
 

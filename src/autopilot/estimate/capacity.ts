@@ -9,8 +9,8 @@ export interface GuestBackupStorage {
 }
 
 /**
- * The space needed and available on a Proxmox storage, once the number of guest backups has reached the maximum that
- * retention keeps.
+ * Compares the space that guest backups need on a Proxmox storage with the space available. It assumes the maximum
+ * number of backups that the retention policy keeps.
  */
 export interface StorageCapacity {
   readonly storage: string

@@ -16,8 +16,8 @@ import type {Programs} from '../programs/program.js'
 const MIB = 2 ** 20
 const SAMPLE_BYTES = 256 * MIB
 /**
- * Below this data size, restic's compression is not measured with a dry run, because the result is not worth the
- * seconds it takes to create a repository.
+ * For less data than this, the storage estimate skips measuring restic's compression. The measurement needs a temporary
+ * repository, which takes several seconds to create.
  */
 const MIN_DRY_RUN_BYTES = 8 * MIB
 /**

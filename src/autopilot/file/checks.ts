@@ -26,7 +26,7 @@ export function checkFile(value: unknown): Finding[] {
     .filter((key) => key in file)
     .map((key): Finding => ({
       path: ['global', key],
-      message: `is also set at the top level of the config file`,
+      message: `this key is also set at the top level of the config file`,
       remedy: 'keep only one of the two keys',
     }))
   return [
@@ -54,7 +54,7 @@ export function checkFile(value: unknown): Finding[] {
 function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
-  const message = `cannot be used with hypervisor.${other}`
+  const message = `this key cannot be combined with hypervisor.${other}`
   return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep only one of the two keys'}]
 }
 
@@ -71,7 +71,7 @@ function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[
       : [
           {
             path: [...at, 'services', index, 'update'],
-            message: `conflicts with the service ${String(first?.['name'])}, which also updates VMID ${String(vmid)}`,
+            message: `the service ${String(first?.['name'])} already updates VMID ${String(vmid)}`,
             remedy: 'remove "update" from one of the two services',
           },
         ]
@@ -86,7 +86,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   const findings: Finding[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
       path: [...at, key],
-      message: `cannot be used with type: ${String(type)}`,
+      message: `this key does not apply to ${String(type)} services`,
       remedy,
     })),
     ...(kind.missing?.(service) ?? []).map(({path, remedy}) => ({
@@ -115,7 +115,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const isMissing = !('command' in check)
     findings.push({
       path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
-      message: isMissing ? 'is missing' : 'cannot be used with command',
+      message: isMissing ? 'is missing' : 'this key cannot be combined with the command key',
       remedy: isMissing
         ? 'add a command that exits with 0 when the service is healthy'
         : 'keep either "command" or "script"',
@@ -136,7 +136,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const remedy = 'use type: lxc, or strategy: script'
     findings.push({
       path: [...at, 'update', 'strategy'],
-      message: 'the strategy helper-script needs a Proxmox container',
+      message: 'the helper-script strategy needs a Proxmox container',
       remedy,
     })
   }
@@ -145,7 +145,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const remedy = 'use type: docker with the folder of the Compose project'
     findings.push({
       path: [...at, 'update', 'strategy'],
-      message: 'the strategy compose needs a Compose project',
+      message: 'the compose strategy needs a Compose project',
       remedy,
     })
   }
@@ -154,7 +154,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const remedy = 'use type: docker with container: NAME, or strategy: compose for a Compose project'
     findings.push({
       path: [...at, 'update', 'strategy'],
-      message: 'the strategy unraid needs a Docker container',
+      message: 'the unraid strategy needs a Docker container',
       remedy,
     })
   }
@@ -174,7 +174,7 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
     .map((key): Finding => ({
       path: [...at, key],
-      message: `cannot be used ${hasDump ? `${isRemote ? 'with' : 'without'} server` : `with engine: ${String(engine)}`}`,
+      message: `this key cannot be used ${hasDump ? `${isRemote ? 'with' : 'without'} the server key` : `with the ${String(engine)} engine`}`,
       remedy: 'remove it',
     }))
   if (!isRemote && !('path' in database))
@@ -198,13 +198,13 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
     .filter((key) => key in service)
     .map((key) => ({
       path: [...at, key],
-      message: 'cannot be used with container',
+      message: 'this key cannot be combined with the container key',
       remedy: 'keep only one of the two keys',
     }))
   if (fieldsOf(service['update'])['strategy'] === 'compose') {
     findings.push({
       path: [...at, 'update', 'strategy'],
-      message: 'the strategy compose cannot update a container that was started with docker run',
+      message: 'the compose strategy cannot update a container that was started with docker run',
       remedy: 'move the container to a Compose project, or use strategy: unraid or script',
     })
   }
@@ -217,7 +217,7 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
   return Object.keys(service).flatMap((key) => {
     const types = SERVICES.filter((kind) => key in kind.settings).map((kind) => `type: ${kind.type}`)
     if (key in settings || types.length === 0) return []
-    return [{key, remedy: key in fileSettings ? withoutFiles : `remove it, or use ${types.join(' or ')}`}]
+    return [{key, remedy: key in fileSettings ? withoutFiles : `remove the key, or use ${types.join(' or ')}`}]
   })
 }
 
@@ -260,7 +260,7 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[]
       : [
           {
             path: at,
-            message: `contains \${${name}}, but variables are not expanded`,
+            message: `the value contains \${${name}}, but variables are not expanded`,
             remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'replace the variable with its value',
           },
         ]
@@ -285,7 +285,7 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
       return [
         {
           path: [...at, second],
-          message: `is a second source for the secret ${name}`,
+          message: `the secret ${name} has more than one source`,
           remedy: 'keep only one source for the secret',
         },
       ]

@@ -66,7 +66,7 @@ function servicesIn(text: string, section = 'services'): Services {
 
   const keyEnd = isScalar(key) ? key.range?.[1] : undefined
   const range = isSeq(seq) ? seq.range : undefined
-  // Removes the brackets of an empty inline list, and keeps any comments between them.
+  // Remove the brackets of an empty YAML list (`[]`), but keep any comments between them.
   if (isSeq(seq) && seq.items.length === 0 && range)
     return servicesIn(
       `${text.slice(0, range[0])}${text.slice(range[0] + 1, range[1] - 1)}${text.slice(range[1])}`,

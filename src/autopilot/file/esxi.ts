@@ -91,7 +91,7 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
     const state = service.esxi_host === undefined ? 'is missing' : `is ${service.esxi_host}, which is not in esxi_hosts`
     const remedy =
       names.length === 0 ? 'to add the host: homelab autopilot init --host esxi:ADDRESS' : `use ${names.join(' or ')}`
-    problems.push({message: `esxi_host of ${service.name} ${state}`, remedy})
+    problems.push({message: `the esxi_host setting of ${service.name} ${state}`, remedy})
   }
 
   return problems

@@ -55,7 +55,10 @@ export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): R
   }
 }
 
-/** Returns the service settings that come from the cluster: the guest's new name, or the fact that it was deleted. */
+/**
+ * Returns what has happened to a service's guest in the cluster: its new name if it was renamed, or a flag if it was
+ * deleted.
+ */
 export function guestOverrides(
   name: string,
   guests: readonly KnownGuest[],

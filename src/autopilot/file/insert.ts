@@ -9,7 +9,7 @@ type Container = Record<number | string, unknown>
 
 /** A setting to add to a config file. */
 export interface Insertion {
-  /** The service that gets the setting. Default: the top level of the config file. */
+  /** The service to add the setting to. If absent, the setting is added at the top level of the config file. */
   readonly service?: string
   readonly keys: readonly string[]
   /**
@@ -69,7 +69,7 @@ function documentsOf(text: string) {
   return parseAllDocuments(text, {merge: true})
 }
 
-/** Returns the value of each YAML document, or nothing if the text is invalid. */
+/** Parses YAML text, and returns one value per document. Returns an empty array if the text is invalid. */
 export function valuesOf(text: string): unknown[] {
   const documents = documentsOf(text)
   return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())

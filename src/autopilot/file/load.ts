@@ -43,7 +43,7 @@ export interface AutopilotOptions {
   readonly text?: string
   /** Texts to validate instead of the contents of files in `services.d`, by path. */
   readonly serviceTexts?: ReadonlyMap<string, string>
-  /** The guests of the cluster, for `guests: all`; absent if they are not known yet. */
+  /** The cluster's guests, which are needed if the config file has `guests: all`. Absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
   /** Called when the config file in the current folder is ignored because the user has not approved it. */
   readonly onUnapproved: (file: string) => void
@@ -186,7 +186,10 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
 }
 
-/** Finds settings for backup copies that would never produce a copy, for example because a service was renamed. */
+/**
+ * Finds mistakes in the config file that would prevent backups from being copied, such as a reference to a renamed
+ * service.
+ */
 function copyProblems({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((destination) => {
     const {repository, root, server, storage} = destination.backup

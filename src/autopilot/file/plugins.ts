@@ -23,8 +23,8 @@ interface RawPlugin {
 }
 
 /**
- * Returns the plugin that a section of the config file names.
- * @param own the plugin of the service, which is the default
+ * Returns the plugin that is configured in a section of the config file.
+ * @param own the service's own plugin, which is used if the section names none
  */
 export function pluginOf(
   {options, plugin, timeout = ''}: RawPlugin,

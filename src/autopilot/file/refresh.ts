@@ -4,7 +4,7 @@ import {withoutService, withServices} from './edit.js'
 
 export interface Refreshed {
   readonly text: string
-  /** Names of the services that were added. */
+  /** Names of the services that were added to the config file. */
   readonly added: readonly string[]
   /** Names of the services that were commented out, because their guests were deleted. */
   readonly gone: readonly string[]

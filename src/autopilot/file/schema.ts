@@ -696,7 +696,7 @@ export type RawBackup = z.infer<typeof backup>
 export type RawCopy = z.infer<typeof copy>
 export type RawUpdate = z.infer<typeof update>
 
-/** Returns the valid keys at a path, for suggestions such as "did you mean". */
+/** Returns the config keys that the schema allows at a key path, for "did you mean" suggestions. */
 export function keysAt(schema: $ZodType, path: readonly PropertyKey[]): readonly string[] {
   const {def} = schema._zod as unknown as {def: Readonly<Record<string, unknown>> & {type: string}}
   const inner = (def['innerType'] ?? def['element'] ?? def['valueType']) as $ZodType | undefined

@@ -197,9 +197,9 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   const unusedLoginKeys = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
   return [
     ...IGNORED_KEYS,
-    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key requires hypervisor.host'] as const),
+    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key applies only if hypervisor.host is set'] as const),
     ...ineffectiveBackupKeys(raw.backup),
-    ...(raw.guests === undefined ? [['except', 'this key requires guests: all'] as const] : []),
+    ...(raw.guests === undefined ? [['except', 'this key applies only if "guests: all" is set'] as const] : []),
   ].flatMap(([path, reason]) => {
     const value = path
       .split('.')
@@ -208,7 +208,10 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   })
 }
 
-/** For each key of the `update` section that only some update strategies use, lists those strategies. */
+/**
+ * Lists the keys of the config file's `update` section that apply only to certain update strategies, each with those
+ * strategies.
+ */
 const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['command', ['script']],
   ['check', ['script', 'helper-script']],

@@ -3,7 +3,7 @@ import {findServices} from '../services/finders.js'
 import {SERVICES} from '../services/list.js'
 import type {HostKind} from './kind.js'
 
-/** This machine or an SSH host. Each service type supplies a script that discovers its services there. */
+/** Discovers the services on this machine or on an SSH host. Each service type supplies its own discovery script. */
 export const computer: HostKind = {
   prefix: '',
   async find(name, programs) {

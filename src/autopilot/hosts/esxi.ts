@@ -2,7 +2,7 @@ import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import type {FoundService, HostKind} from './kind.js'
 
-/** An ESXi host, which is named as `esxi:[USER@]ADDRESS`. */
+/** Discovers the VMs on an ESXi host. The user specifies the host as `esxi:[USER@]ADDRESS`. */
 export const esxi: HostKind = {
   prefix: 'esxi:',
   async find(target, _programs, _pluginOf, setup) {

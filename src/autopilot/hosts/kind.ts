@@ -16,17 +16,18 @@ export interface FoundService extends Found {
   readonly host?: string
   readonly consistency?: Consistency
   /**
-   * An additional config entry that the service needs, such as the entry for its ESXi host. All services on that host
-   * share the same object.
+   * An additional config entry that the discovered service needs, such as the entry for its ESXi host. All services on
+   * that host share the same entry object.
    */
   readonly declaration?: Declaration
   /**
-   * True if a configured service is the same as this discovered one. By default, the host and `settings` are compared.
+   * True if a service in the config file is the one that was discovered. By default, their hosts and identifying
+   * settings are compared.
    */
   readonly matches?: (service: ServiceSettings) => boolean
 }
 
-/** An entry for a top-level list of the config file. */
+/** An entry to add to a top-level section of the config file, such as the entry for an ESXi host. */
 export interface Declaration {
   readonly section: string
   readonly entry: Fields
@@ -35,8 +36,8 @@ export interface Declaration {
 export interface EsxiLogin {
   readonly host: EsxiHost
   /**
-   * Saves the password and returns the host's entry. Call it after a successful login. Returns undefined if the config
-   * file already has the host.
+   * Saves the ESXi host's password, and returns the entry to add to the config file. Call this after a successful
+   * login. Returns undefined if the config file already lists the host.
    */
   readonly declare: () => Declaration | undefined
 }
@@ -53,7 +54,7 @@ export interface HostSetup {
  * A type of host on which `autopilot init --host` discovers services. The Proxmox VE cluster is discovered separately.
  */
 export interface HostKind {
-  /** Prefix of the names of these hosts in `autopilot init --host`. */
+  /** The prefix that selects this host type in `autopilot init --host`, such as `esxi:`. */
   readonly prefix: string
   /** Finds the services on a host. */
   find(

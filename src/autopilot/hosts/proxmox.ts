@@ -14,15 +14,15 @@ import type {PackageManager} from '../settings/update.js'
 
 interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'> {
   readonly vmid: number
-  /** Set if the backups of the guest are stored on a disk of the node on which it runs. */
+  /** Set if the guest's backups are stored on a disk of the same node that runs the guest. */
   readonly sameNode?: true
   /** Set if the guest is stopped during setup. It is probably meant to be off, so it is not monitored. */
   readonly stopped?: true
-  /** Package manager of a container. Set only by `withPackages`. */
+  /** The package manager inside the container. Absent until `withPackages` has detected it. */
   readonly packages?: PackageManager
   /**
-   * Set if a container is tagged as installed by the Proxmox community scripts. This is only a hint, because other
-   * users can set tags too.
+   * Set if a container has the tag that the Proxmox community scripts add when they install it. This is only a hint,
+   * because users can set the same tag.
    */
   readonly hasHelperScript?: true
 }
@@ -70,7 +70,9 @@ export class AutopilotInventory extends Service {
     })
   }
 
-  /** Adds the package managers of the containers, for their updates. */
+  /**
+   * Detects each container's package manager, which is needed for updates, and adds it to the draft of the config file.
+   */
   async withPackages(draft: AutopilotDraft): Promise<AutopilotDraft> {
     const found = await fanOut(
       (await this.cluster.resources('vm').unwrapOr({guests: []})).guests.filter(({type}) => type === 'lxc'),
@@ -118,7 +120,7 @@ export class AutopilotInventory extends Service {
     })
   }
 
-  /** True if a guest was certainly deleted, and is not just invisible to this login. */
+  /** True if a guest was certainly deleted. False if the Proxmox user may just lack permission to see it. */
   private async isGone({type, vmid}: ListedService, guests: readonly Guest[]): Promise<boolean> {
     if (type !== 'vm' && type !== 'lxc') return false
     if (vmid === undefined) return guests.length > 0 && !guests.some((guest) => isNameUnknown(guest))

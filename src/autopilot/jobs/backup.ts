@@ -35,7 +35,7 @@ export interface BackupOptions extends StoreOptions {
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
 }
 
-/** The new backup of a service. */
+/** The result of backing up one service. */
 export interface ServiceResult {
   readonly service: string
   readonly run: string
@@ -47,7 +47,7 @@ export interface ServiceResult {
   readonly warnings?: readonly string[]
   /** The disks, volumes, paths or databases of the service that are not in the backup. */
   readonly leftOut?: readonly Component[]
-  /** The unacknowledged problems and notices of the service, except for those about copies. */
+  /** The service's problems and notices that the user has not acknowledged, except for those about backup copies. */
   readonly findings?: readonly FindingStatus[]
   /** Destinations to which the backup was copied. */
   readonly copies?: readonly string[]

@@ -154,7 +154,10 @@ function recordDamage(autopilot: Autopilot, target: Target, {id}: Receipt, damag
   reviewTarget(autopilot, target)
 }
 
-/** For each unacknowledged alert about lost data in a service, returns the recorded backup from before that loss. */
+/**
+ * Returns each unacknowledged data loss alert of a service, together with the backup that was kept from before the
+ * loss.
+ */
 export function heldBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -192,8 +195,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // No backups are recorded for this copy destination, for example on a new machine. Contact it only if the primary
-  // destination may lack the newest backup.
+  // The catalog lists no backups at this copy destination, which is normal on a new machine. Contact the destination
+  // only if the primary one may lack the newest backup.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

@@ -22,23 +22,22 @@ import {recordStored, storeReplica} from './store.js'
 
 /**
  * The interval between exports of the cluster's configuration. It is a little less than a day, so that a nightly job
- * that starts a minute early still makes one.
+ * does not skip the export when it starts slightly early.
  */
 const DAILY_MS = 22 * 3_600_000
 
 /**
- * How much older than the newest backup a recovery bundle may be. Some delay is normal, because backups made before an
- * update do not refresh the bundle until the next nightly run.
+ * How far the recovery bundle may lag behind the newest backup. Some lag is normal: pre-update backups do not refresh
+ * the bundle, so it catches up only in the next nightly run.
  */
 const GRACE_MS = 26 * 3_600_000
 /**
- * Name of the metadata entry that stores the digest of a recovery bundle. The digest is in the entry's `identity`
- * field.
+ * A recovery bundle's metadata has an entry with this name. The entry's `identity` field holds the bundle's checksum.
  */
 const CONTENTS = 'recovery bundle'
 /**
- * Name of the metadata entry in which a recovery bundle records the configured backup copies. The entry's `identity`
- * field lists them, separated by spaces.
+ * A recovery bundle's metadata has an entry with this name. The entry's `identity` field lists the configured backup
+ * copies, separated by spaces.
  */
 const COPIES = 'copies'
 
@@ -191,8 +190,8 @@ export function ensureBundle(
 }
 
 /**
- * Returns the copies (such as `db@usb`) that were configured when a recovery bundle was made. Undefined for bundles
- * made by earlier versions.
+ * Returns the backup copies that were configured when a recovery bundle was made, as `service@destination`. Undefined
+ * for bundles made by older versions of homelab.
  */
 export function bundledTargets({components}: Receipt): string[] | undefined {
   return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
@@ -293,8 +292,8 @@ export function exportNotes(autopilot: Autopilot): string[] {
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // If the export was refused because guests are missing from the cluster, a separate warning covers that. Do not
-  // advise exporting again, because that would replace the recovery bundle that still lists those guests.
+  // The cluster export is refused if backed-up guests are missing from the cluster, and that has its own warning. Do
+  // not advise exporting again here, because that would replace the recovery bundle that still lists those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

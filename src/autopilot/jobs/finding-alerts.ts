@@ -40,8 +40,8 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   const name = nameOf(finding)
   const {explanations, step} = splitAdvice(finding.nextStep)
   const lines = [message, ...explanations]
-  // The body states only facts, because the outbox appends the start time and then the next step.
-  if (holds.length > 0) lines.push(`Finding ${id} keeps the last backup before this change from deletion.`)
+  // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
+  if (holds.length > 0) lines.push(`Finding ${id} protects the last backup made before this change from deletion.`)
   else if (step !== undefined && canAcknowledge(finding))
     lines.push(`Finding ${id} stays open until it is fixed or acknowledged.`)
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'

@@ -21,7 +21,7 @@ import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../settings
 import {Outbox} from '../channels/outbox.js'
 import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
 
-/** The kinds of problems that are detected from the stored backups at a destination. */
+/** The kinds of problems that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
 /**
@@ -73,8 +73,8 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    // Do not alert about damaged or outdated backups of the cluster's configuration. They are on the same disks as the
-    // backups of the services, which already raise an alert if a disk fails.
+    // Do not alert about damaged or outdated backups of the cluster's configuration. They share their disks with the
+    // services' backups, so a failing disk already raises an alert.
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
@@ -155,7 +155,9 @@ export function acknowledge(autopilot: Autopilot, finding: Finding): void {
   })
 }
 
-/** Acknowledges the reported problems of a service at one destination, for `--accept-changes`. */
+/**
+ * Acknowledges a service's reported backup problems at one destination. This implements the `--accept-changes` flag.
+ */
 export function acknowledgeReported(autopilot: Autopilot, target: Target): void {
   const {destination, service} = scopeOf(target, [])
   for (const finding of autopilot.catalog.openFindings(service))
@@ -205,8 +207,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // A new, empty disk gets a grace period for its first backup. But if backups were already reported as overdue on the
-  // previous disk, that alert stays open.
+  // After a backup disk is replaced with an empty one, its first backup is not overdue right away. However, an existing
+  // alert about overdue backups stays open.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
@@ -218,8 +220,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
-  // If the destination cannot be listed, give that error as the reason why the backup is too old. It is more helpful
-  // than the status "not checked recently".
+  // If the backups at the destination cannot be listed, report that error as the reason for the overdue backup. The
+  // error is more helpful than the status "not checked recently".
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
@@ -239,9 +241,9 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the destinations that have the same device number, and so may be on the same disk. Those that were already
- * reported are left out. The caller must confirm the result by listing them again, because a removed disk's device
- * number can be reused.
+ * Returns the backup destinations that may share a disk, because they have the same device number. Skips destinations
+ * that were already reported for this. The caller must scan them again to confirm, because the device number of a
+ * removed disk can be reused.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
@@ -260,8 +262,8 @@ export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
 }
 
 /**
- * Reports copies that share a disk with the system or another destination. This happens when their own disk is not
- * mounted.
+ * Reports copy destinations that are on the system disk, or on the same disk as another destination. This happens when
+ * a destination's own disk is not mounted.
  */
 function reviewDisks(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
@@ -283,7 +285,7 @@ function reviewDisks(autopilot: Autopilot): void {
       kind: 'shared-disk',
       subject: '',
       severity: 'notice',
-      message: `the copies in ${name} are on ${shared}, and would be lost with it`,
+      message: `the copies in ${name} are on ${shared}, and would be lost if that disk fails`,
       nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
     const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}

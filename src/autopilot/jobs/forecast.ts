@@ -30,10 +30,14 @@ const MONTH_MS = 30 * DAY_MS
 export interface DestinationForecast {
   readonly destination: string
   /**
-   * The peak space, including one new backup that is stored before an old one is deleted. Absent if no size is known.
+   * The most space that the backups will need at the destination. This includes one extra backup, because a new one is
+   * stored before the oldest is deleted. Absent if no size is known.
    */
   readonly neededBytes?: number
-  /** The space that the same backups would need in a restic repository. Set only for archive folders. */
+  /**
+   * The space that the backups would need if they were stored in a restic repository instead. Set only for destinations
+   * that store archives in a folder.
+   */
   readonly deduplicatedBytes?: number
   /** Services that are left out of the space forecast, because their size is unknown until their first backup. */
   readonly unknown?: readonly string[]
@@ -229,8 +233,8 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
 }
 
 /**
- * Warns about destinations that will be too small for all retained backups. To avoid repeated alerts, a warning is
- * raised only after a service's first backup. Any later run can clear it.
+ * Warns about destinations that are too small for all backups that retention will keep. To avoid repeated alerts, a new
+ * warning is raised only after a service's first backup. Any later run can clear the warning.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')

@@ -14,8 +14,8 @@ import {reportFindings} from './findings.js'
  */
 const DAILY_MS = 22 * 3_600_000
 /**
- * How long a destination counts as immutable after it has refused a test deletion. This allows for two daily tests that
- * cannot be completed.
+ * How long a destination counts as immutable after it has refused a test deletion. The test runs daily, so two
+ * inconclusive tests in a row do not change that status.
  */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder, including backups')
@@ -80,8 +80,8 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // If an immutability test was inconclusive, the daemon normally waits until the next day. It retries sooner if an
-  // earlier test passed, so that the destination does not lose its immutable status.
+  // A destination's immutability is tested once a day. Retry an inconclusive test sooner if an earlier test passed, so
+  // that the destination does not lose its immutable status.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return

@@ -147,8 +147,8 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Try damaged backups too, because their file list is often intact. Without that list, an alert about lost files
-  // could never be cleared when the files come back.
+  // Also try to read the file lists of damaged backups, because those lists are often intact. They are needed to notice
+  // that lost files are back, and to close the alert.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue

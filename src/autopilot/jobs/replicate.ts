@@ -22,7 +22,7 @@ import {recordStored, storeReplica, type StoreOptions} from './store.js'
 
 export interface CopyResult {
   readonly service: string
-  /** Name of the destination. */
+  /** The name of the destination that the backup was copied to. */
   readonly place: string
   readonly backup: string
   readonly time: string
@@ -117,9 +117,13 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const removed = names.find((name) => !found.some((target) => target.name === name))
     return removed === undefined
       ? ok(found)
-      : fail('not-found', `the copy ${removed} of this run is no longer configured in ${settings.file}`, {
-          hint: 'Add the copy destination to the config file again, or start a new run',
-        })
+      : fail(
+          'not-found',
+          `this run includes the backup copy ${removed}, which is no longer configured in ${settings.file}`,
+          {
+            hint: 'Add the copy destination to the config file again, or start a new run',
+          },
+        )
   }
 
   /**

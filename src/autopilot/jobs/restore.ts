@@ -38,7 +38,9 @@ export interface RestoreJob extends RestoreTarget {
 
 /** A restore request as it is stored in the run history. The field names must stay compatible with earlier versions. */
 interface RecordedOrder extends RestoreJob, RestoreProgress {
-  /** True if an attempt may have overwritten some of the original data. Absent before the first attempt. */
+  /**
+   * True if an attempt at this restore may have overwritten some of the original data. Absent before the first attempt.
+   */
   readonly hasBegun?: boolean
 }
 
@@ -101,8 +103,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
       }
 
       const run = this.plan([service])
-      // An earlier, interrupted restore may have stopped the guest. Use the running state that it recorded, so that
-      // this restore starts the guest again.
+      // An earlier, interrupted restore may have stopped the guest. Reuse its record of whether the guest was running,
+      // so that this restore starts the guest again.
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
@@ -120,8 +122,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   }
 
   /**
-   * Keeps the original error message for an interrupted restore instead of a generic one, because it describes the
-   * state that the data was left in.
+   * Keeps the original error message when a restore is interrupted. Unlike the generic message, it tells the user what
+   * state the data was left in.
    */
   protected override interrupted(_name: string, failed: Failure): Failure {
     return {...failed, kind: 'interrupted'}
@@ -160,7 +162,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
     const restored = await this.autopilot.part(Transfers).track(label, restore)
-    // An earlier attempt may have left the original half restored, even if this attempt has changed nothing.
+    // Even if this restore attempt changed nothing, an earlier attempt may have left the service half restored.
     if (restored.isErr()) return err(order.hasBegun === true ? {isPartial: true, ...restored.error} : restored.error)
     const isStarted =
       drivers.source(service).capabilities.startsService === true || recorded.before?.wasRunning === true
@@ -223,12 +225,12 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
 }
 
 /**
- * Drops the backup metadata that a restore does not need. It can be large, and `autopilot runs` prints the recorded
- * restore request.
+ * Removes the backup metadata that a restore does not need before the restore request is recorded. The metadata can be
+ * large, and would clutter the output of `autopilot runs`.
  */
 function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  // Keep the component list for an in-place restore, which needs to know which paths the backup covers.
+  // An in-place restore needs to know which paths the backup covers, so keep that list (`components`).
   return inPlace && components !== undefined ? {...needed, components} : needed
 }
 
@@ -240,8 +242,8 @@ function isSame(a: RestoreJob, b: RestoreJob): boolean {
 }
 
 /**
- * True if a completed in-place restore covers all the files of an interrupted one, so that nothing half-restored
- * remains.
+ * True if a completed in-place restore has rewritten every file that an earlier, interrupted restore may have left half
+ * restored.
  */
 function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
   return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')

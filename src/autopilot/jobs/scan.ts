@@ -53,8 +53,8 @@ export class ScanBatch {
   }
 
   /**
-   * Returns the backups that were on record when this batch of listings started. Returns undefined if the batch is too
-   * old, or does not cover this service and destination.
+   * Returns the backups that the state database knew for a service and destination before this batch of backup listings
+   * began. Returns undefined if the batch is too old or does not include them.
    */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
@@ -64,7 +64,8 @@ export class ScanBatch {
 
 export interface ScanOptions {
   /**
-   * Also list backups of earlier guests with the same service name, and backups on other storages. This may be slow.
+   * True to also list the service's backups on other storages, and backups of earlier guests that had the same service
+   * name. This may be slow.
    */
   readonly withOthers?: boolean
   readonly batch?: ScanBatch | undefined
@@ -166,8 +167,8 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 }
 
 /**
- * Updates a backup listing with the changes that other processes made while it was running: deleted backups and changed
- * protection.
+ * Corrects a list of backups for changes that other processes made while it was being fetched. They may have deleted
+ * backups, or changed which ones are protected.
  * @param before the recorded backups from before the listing
  * @param after the recorded backups now
  */
@@ -194,8 +195,8 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
   if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
 
-  // Do not update the record of an unchanged backup. The recorded time of the listing already shows when it was last
-  // seen.
+  // Do not rewrite the database record of a backup that has not changed. The time of the destination's last listing
+  // already shows when the backup was last seen.
   const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
   const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
   const isUnchanged =
@@ -224,7 +225,8 @@ function recordDeletedReplicas(
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
   const holds = catalog.holds(service.name)
   const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
-  // A storage's own retention skips protected backups, so it cannot explain why a protected backup is gone.
+  // If a protected backup has disappeared, the storage's own retention cannot be the cause, because it never deletes
+  // protected backups.
   const protectedIds = holds
     .flatMap((hold) => heldReplicas(replicas, hold))
     .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
@@ -236,8 +238,8 @@ function recordDeletedReplicas(
       ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
       : expired.includes(receipt.id)
     const {condition} = assess(replica)
-    // A damaged backup may disappear without an alert, unless it was being kept because of a data loss. In that case,
-    // the user needs to know that the lost data can no longer be restored.
+    // Normally, no alert is sent when a damaged backup disappears. The exception is a backup that was kept because of a
+    // data loss: the user must learn that the lost data can no longer be restored.
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
@@ -268,8 +270,8 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // If the backup was made with a config file that no longer exists, assume that the current file has replaced it, and
-  // take over the backup. Do this only if the current file had no backups of the service before.
+  // If a backup's config file no longer exists, assume that it was renamed to the current one, and treat the backup as
+  // belonging to it. Do this only if the current config file had no backups of the service before.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
@@ -287,8 +289,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Skip backups whose metadata has no summary, such as those on a Proxmox storage. Their copies may have one, and the
-  // problems listed in it still have to be imported.
+  // Only consider backups whose metadata has a summary of reported problems. A backup on a Proxmox storage has none, so
+  // its problems must still be imported from its copy at another destination.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -311,9 +313,8 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Handles a backup that was missed when the state database was rebuilt, because its destination was offline. The backup
- * may hold the only copy of files that were lost since. So it is kept from deletion until it has been compared with the
- * next backup.
+ * Handles a backup that is discovered late, because its destination was offline when the state database was rebuilt. It
+ * may hold the only copy of lost files, so it is kept from deletion until it has been compared with the next backup.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -20,7 +20,7 @@ import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
  */
 const MIN_FREE_SPACE_GAIN = 1.1
 
-/** The options of a run that stores backups or copies. */
+/** The options for a job that writes backups or backup copies to a destination. */
 export interface StoreOptions extends RunOptions {
   /** A cache that lets all steps of the run reuse one list of each destination's backups. */
   readonly batch?: ScanBatch
@@ -72,7 +72,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
   })
 }
 
-/** Adds backup sizes and a next step to the failure for a full disk. */
+/** Extends a "disk full" error with the free space, the size of the last backup, and advice on what to do. */
 function withSpaceDetails(
   {catalog}: Autopilot,
   target: Target,

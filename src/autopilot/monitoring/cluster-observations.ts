@@ -62,14 +62,14 @@ export function clusterObservations(
           ...monitored('storage', key),
           event: 'service_down',
           dependsOn: [API, ...failedTogether(monitored('storage', key), nodes, previous, now)],
-          problem: `not available on ${on.join(', ')}`,
+          problem: `the storage is not available on ${on.join(', ')}`,
         })),
         ...storages.flatMap((entry): ClusterObservation[] => {
           const {daysLeft = Number.POSITIVE_INFINITY} = entry
           const key = storageKey(entry)
           if (unavailableOn.has(key)) return []
           const [full] = fullStorages([entry])
-          const soon = daysLeft < MIN_DAYS_LEFT ? `will be full in ${Math.ceil(daysLeft)} days` : undefined
+          const soon = daysLeft < MIN_DAYS_LEFT ? `the storage will be full in ${Math.ceil(daysLeft)} days` : undefined
           const problem = full === undefined ? soon : `${full.message}, ${full.evidence}`
           return [{...monitored('storage', key), event: 'disk_space_warning', dependsOn: [API], ...defined({problem})}]
         }),

@@ -31,8 +31,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Detect items that were missing from the latest cluster query. Their results are older than the result for the API
-    // itself, which every query updates.
+    // Detect monitored items, such as nodes and storages, that the cluster no longer listed in the latest query. Every
+    // query updates the API's own health result, so an item with an older result was missing.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)

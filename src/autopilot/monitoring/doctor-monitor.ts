@@ -19,8 +19,8 @@ const CONNECTION = 'connection'
  */
 const SMART_MS = 24 * 3_600_000
 /**
- * How often the unresolved problems from `homelab doctor` are rechecked, as a number of health check intervals. With
- * the default interval, that is every five minutes.
+ * The time between rechecks of unresolved `homelab doctor` problems, as a multiple of the health check interval. By
+ * default, this comes to five minutes.
  */
 const STEP_INTERVALS = 5
 const FULL_STEPS = 12
@@ -67,7 +67,8 @@ export class DoctorMonitor {
   /** Runs the `homelab doctor` checks, and queues alerts for new and resolved problems. */
   async run(checks: readonly CheckName[] = CHECK_NAMES): Promise<void> {
     const {installation, state, timing} = this.autopilot
-    // Skip the checks during a cluster upgrade, because mixed versions and maintenance mode are expected then.
+    // Skip the `homelab doctor` checks while the nodes are being upgraded, because mixed versions and maintenance mode
+    // are expected then.
     if (state.updating().has(ALL_NODES)) return
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return

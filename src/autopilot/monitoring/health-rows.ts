@@ -8,7 +8,7 @@ export interface HealthRow {
   /** The health state. `warning` means that a storage, folder or node is running out of space. */
   readonly state: HealthState | 'warning'
   readonly problem?: string
-  /** Name of the failed dependency that caused the problem. */
+  /** The name of the failing dependency that makes this health check fail. */
   readonly cause?: string
   readonly since: string
   readonly responseMs?: number

@@ -40,7 +40,7 @@ const MUTE_GRACE_MS = 10 * 60_000
 interface ObserveOptions {
   /** Maximum age of cached results for the cluster and the internet connection. */
   readonly maxAgeMs: number
-  /** True to also check nodes and storages. */
+  /** True to run the health checks of nodes and storages too, not only those of services. */
   readonly withCluster: boolean
   /** How long to wait for slow health checks. Results that arrive later are collected in the next round. */
   readonly waitMs: number
@@ -98,7 +98,7 @@ export class Monitor {
       const all = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs})
       // Discard the results of interrupted health checks.
       if (signal.aborted) break
-      // Read the recorded results again, because another process may have written newer ones.
+      // Reload the stored health check results, because another process may have written newer ones.
       const known = newest(records.last(), checked.values())
       const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
       const judged = evaluateHealth(observed, known, this.rules(), timing.now())
@@ -116,8 +116,8 @@ export class Monitor {
   }
 
   /**
-   * True if this failure was already counted in the current check interval. A dependency is rechecked once for each
-   * failing service that needs it, and those repeats must not add up to the failure threshold.
+   * True if this health check failure was already counted in the current interval. Several failing services can each
+   * trigger a recheck of the same dependency. Those rechecks must count as a single failure.
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
@@ -146,8 +146,8 @@ export class Monitor {
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-      // A service can be muted until it recovers. If it is still healthy long after that, unmute it, because the
-      // expected downtime never came.
+      // A user can mute a service until it recovers from an expected downtime. If that downtime still has not begun
+      // long afterwards, unmute the service.
       state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
     }
   }
@@ -239,7 +239,8 @@ export class Monitor {
     const uplink: Observation = {...UPLINK, event: DOWN, dependsOn: [], at, ...defined({problem})}
     return [
       ...observed,
-      // Report only fresh results, so that a cached failure does not count twice towards the failure threshold.
+      // Report the health of the internet connection and the cluster only if it was just checked. Otherwise, a cached
+      // failure would be counted twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await this.folder()),
@@ -264,8 +265,8 @@ export class Monitor {
   }
 
   /**
-   * Checks that the backup folder has space for the next backups. Returns no result if the folder has never had a
-   * problem.
+   * Checks that the backup folder responds and has enough free space for the next backups. Returns an empty list if the
+   * folder has never had a problem.
    */
   private async folder(): Promise<Observation[]> {
     const {catalog, health, settings, timing} = this.autopilot

@@ -54,7 +54,9 @@ export interface NodeUpgradeSettings {
    * has a recent backup.
    */
   readonly suspectBackups: ReadonlySet<string>
-  /** Boot ID of this machine, used to refuse upgrading the node that runs the autopilot. */
+  /**
+   * The boot ID of this machine. It identifies the node that the autopilot itself runs on, which must not be upgraded.
+   */
   readonly ownBootId: string
 }
 

@@ -22,9 +22,9 @@ export type UpgradePhase = 'check' | 'drain' | 'install' | 'installed' | 'restar
 export interface UpgradeProgress {
   readonly phase: UpgradePhase
   readonly rules: UpgradeRules
-  /** The updates that were available when the upgrade started. */
+  /** The package updates that were available when the node upgrade started. */
   readonly updates?: readonly AvailableUpdate[]
-  /** The updates that this run has installed. */
+  /** The package updates that this node upgrade has installed. */
   readonly installed?: readonly AvailableUpdate[]
   /** Warnings about updates that were not installed, with the reasons. */
   readonly warnings?: readonly string[]
@@ -56,10 +56,10 @@ export interface NodeView {
   readonly node: string
   readonly cluster: Result<ClusterView, Failure>
   readonly system: Result<SystemView, Failure>
-  /** Tasks and guests of the node; absent if its API does not answer. */
+  /** The node's tasks, running guests and active storages. Absent if the node's API does not answer. */
   readonly activity?: {
     readonly tasks: readonly string[]
-    /** Names of the running guests. */
+    /** The names of the guests that are running on the node. */
     readonly guests: readonly string[]
     readonly activeStorages: readonly string[]
     /** The node's guests that have no recent backup. Only checked before the node upgrade starts. */
@@ -67,7 +67,7 @@ export interface NodeView {
   }
 }
 
-/** The next safe step of an upgrade, or what to wait for. */
+/** The next safe step of a node upgrade, or the condition that it has to wait for. */
 export type NextUpgradeStep =
   | {readonly act: 'drain' | 'finish' | 'install' | 'return'}
   | {readonly act: 'restart'; readonly bootId: string}
@@ -103,7 +103,7 @@ export function nextUpgradeStep(
   if (risk !== undefined) return err(risk)
   const unsaved = phase === 'check' ? missingBackupFailure(node, activity.unsaved) : undefined
   if (unsaved !== undefined) return err(unsaved)
-  if (activity.tasks.length > 0) return ok({waitFor: `tasks on ${node}: ${activity.tasks.join(', ')}`})
+  if (activity.tasks.length > 0) return ok({waitFor: `these tasks on ${node} to finish: ${activity.tasks.join(', ')}`})
   if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
   if (activity.guests.length > 0) {
     return fail('refused', `guests were started on ${node} during its upgrade: ${activity.guests.join(', ')}`, {
@@ -155,7 +155,10 @@ export function missingBackupFailure(node: string, unsaved: readonly string[] = 
       })
 }
 
-/** Decides the step after an upgrade: wait until the node and its storages are back, then migrate its guests back. */
+/**
+ * Returns the next step after a node has installed its updates. The upgrade waits until the node and its storages are
+ * online, and then migrates the guests back.
+ */
 function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
   const {members, quorate} = cluster.value
@@ -163,5 +166,7 @@ function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, 
   if (!quorate) return {waitFor: 'the cluster to have quorum'}
   if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
   const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
-  return missing.length > 0 ? {waitFor: `storages of ${node}: ${missing.join(', ')}`} : {act: 'return'}
+  return missing.length > 0
+    ? {waitFor: `these storages on ${node} to become active: ${missing.join(', ')}`}
+    : {act: 'return'}
 }

@@ -81,7 +81,7 @@ function kill(pid: number): void {
     // eslint-disable-next-line no-restricted-globals -- a child can only kill itself
     process.kill(pid, 'SIGKILL')
   } catch {
-    // Ignore the error: the process has already exited.
+    // Ignore a failure to kill the process, because it has already exited.
   }
 }
 

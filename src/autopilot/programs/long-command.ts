@@ -1,7 +1,7 @@
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Program, Programs, Running} from './program.js'
 
-/** ssh passes a command as one argument, which Linux limits to 128 KiB. */
+/** Maximum length of a command sent over SSH. The command is passed as one argument, which Linux limits to 128 KiB. */
 const MAX_REMOTE_COMMAND_BYTES = 100_000
 
 /**

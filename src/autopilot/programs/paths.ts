@@ -16,7 +16,7 @@ export function query(
   return printed.map((text) => text.split('\0').slice(0, -1))
 }
 
-/** Returns the records that start with `tag` and a space, with that prefix removed. */
+/** Selects the output records of a shell script that start with `tag` and a space. Returns them without that prefix. */
 export function tagged(records: readonly string[], tag: string): string[] {
   return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
 }

@@ -56,7 +56,7 @@ export function secretsOf(value: unknown, isSecret = false): string[] {
 const NO_CACHE = {PYTHONDONTWRITEBYTECODE: '1'}
 const MAX_BYTES = 2 ** 20
 const MAX_MESSAGE_LENGTH = 500
-/** How long the helper processes of a transfer may need to exit after the plugin. */
+/** After a plugin has exited, how long to wait for its child processes to finish transferring data. */
 const LINGER_MS = 2000
 
 const optionsSchema = z.optional(z.record(z.string(), z.unknown()))
@@ -118,7 +118,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
       stream.on('data', ({length}: Buffer | string) => {
         bytes += length
         if (bytes <= MAX_BYTES) return
-        problem = 'printed more than 1 MiB'
+        problem = 'the program printed more than 1 MiB'
         stream.destroy()
         stop()
       })
@@ -130,7 +130,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
     else problem = (await superviseTransfer(running, timeoutMs, movedBytes)) ?? problem
     return ended
   })
-  if (result.hasTimedOut === true) problem ??= `did not end within ${formatDuration(timeoutMs / 1000)}`
+  if (result.hasTimedOut === true) problem ??= `the program did not end within ${formatDuration(timeoutMs / 1000)}`
 
   const clean = (text: string): string => redact(text, secretsOf(options))
   const answer =
@@ -165,8 +165,8 @@ async function superviseTransfer(
   await ended
   stopWaiting?.()
   stop()
-  if (stall.hasExpired) return `transferred no data for ${formatDuration(timeoutMs / 1000)}`
-  return hasLeftWork ? 'exited while a process that it had started was still running' : undefined
+  if (stall.hasExpired) return `the program transferred no data for ${formatDuration(timeoutMs / 1000)}`
+  return hasLeftWork ? 'the program exited while one of its child processes was still running' : undefined
 }
 
 function answerOf<Keys extends z.core.$ZodShape>(
@@ -174,17 +174,27 @@ function answerOf<Keys extends z.core.$ZodShape>(
   text: string,
   keys: Keys,
 ): Result<AnswerWith<Keys>, string> {
-  if (notFound) return err('cannot be started: the interpreter in its #! line is not installed')
+  if (notFound) return err('the program cannot be started: the interpreter in its #! line is not installed')
   if (code !== 0) {
     const last = trimmedLines(stderr).slice(-3).join('; ')
-    return err(last === '' ? (code === undefined ? 'was stopped' : `failed with exit code ${code}`) : last)
+    return err(
+      last === ''
+        ? code === undefined
+          ? 'the program was stopped'
+          : `the program failed with exit code ${code}`
+        : last,
+    )
   }
 
   let document: unknown
   try {
     document = JSON.parse(text)
   } catch {
-    return err(text.trim() === '' ? 'printed nothing instead of JSON, e.g. {}' : 'did not print one JSON document')
+    return err(
+      text.trim() === ''
+        ? 'the program printed nothing instead of JSON, e.g. {}'
+        : 'the output is not a single JSON document',
+    )
   }
 
   const reported = z.object({error: z.string()}).safeParse(document)
@@ -194,5 +204,5 @@ function answerOf<Keys extends z.core.$ZodShape>(
   const [issue] = parsed.error.issues
   const field = issue?.code === 'unrecognized_keys' ? issue.keys[0] : issue?.path.join('.')
   const known = ['error', ...Object.keys(keys)].join(', ')
-  return err(`printed an invalid response${field ? `: check "${field}"` : ''} (valid keys: ${known})`)
+  return err(`the program printed an invalid response${field ? `: check "${field}"` : ''} (valid keys: ${known})`)
 }

@@ -28,7 +28,7 @@ export function hostOf(text: string): RemoteHost {
   return {destination, ...(port !== undefined && {port: Number(port)})}
 }
 
-/** Returns the address of a host as it is recorded in backups. */
+/** Returns the address under which a host is recorded in backups: its SSH destination and port, or `localhost`. */
 export function addressOf(host: RemoteHost | undefined): string {
   return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
 }
@@ -67,7 +67,7 @@ export interface Ended {
   readonly code?: number
   /** The end of the program's stderr, without trailing line breaks. */
   readonly stderr: string
-  /** The first stderr line that matches the `Program.cause` pattern. */
+  /** The line of stderr that explains why the program failed: the first one that matches `Program.cause`. */
   readonly cause?: string | undefined
   readonly notFound: boolean
   /** True if the program was killed because of its time limit. */
@@ -115,7 +115,8 @@ class AfterMark extends Transform {
     this.#before = Buffer.concat([this.#before, piece])
     const at = this.#before.indexOf(`${MARK}\n`)
     if (at < 0) {
-      // Keep only the end of the buffer, which may hold the start of the output marker.
+      // Discard the SSH login banner, except for its last bytes. They may be the beginning of the marker that precedes
+      // the program's output.
       this.#before = this.#before.subarray(-MARK.length)
       if (this.#left > 0 && (this.#left -= piece.length) <= 0) this.onFlood()
       return done()
@@ -145,7 +146,10 @@ export class Programs {
     private readonly isLimited = false,
     /** The default time limit for programs (`program_timeout`), used unless `within` sets another. */
     private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
-    /** The time limit set by the `within` method, which is also enforced on remote hosts. */
+    /**
+     * The time limit for the programs that this instance runs, in ms. It is also enforced on remote hosts. See
+     * `within`.
+     */
     private readonly limitMs?: number,
     /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
@@ -210,7 +214,7 @@ export class Programs {
     return work.finally(() => this.#last.delete(work))
   }
 
-  /** Waits for all work that was marked with `finish`. */
+  /** Waits for the work that must complete before this process exits. Such work is registered with `finish`. */
   async finished(): Promise<void> {
     await Promise.allSettled(this.#last)
   }
@@ -318,9 +322,9 @@ export class Programs {
 
   /**
    * Runs a program to completion, and returns its output. Fails with `not-supported` if it is not installed,
-   * `unreachable` if SSH cannot connect or the program stalls, `permission` if a deployed key may not run it, and
-   * `task-failed` otherwise.
-   * @param mostBytes a program that prints more is stopped
+   * `unreachable` if SSH cannot connect or the program stalls, `permission` if the autopilot's restricted SSH key may
+   * not run it, and `task-failed` otherwise.
+   * @param mostBytes the program is stopped if its output exceeds this size
    */
   async run(
     program: Program,
@@ -361,7 +365,7 @@ export class Programs {
 function sshAction({args, command, env = {}, host}: Program): string | undefined {
   if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`
   if (/(?:^|\/)(?:ssh|scp|sftp)$/.test(command)) return `run ${command}`
-  // restic starts ssh for SFTP repositories.
+  // An SFTP repository counts as using SSH, because restic runs ssh to reach it.
   return [...args, ...Object.values(env)].some((word) => word.startsWith('sftp:'))
     ? 'use an SFTP repository'
     : undefined

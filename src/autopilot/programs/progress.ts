@@ -2,24 +2,24 @@ import {AsyncLocalStorage} from 'node:async_hooks'
 import {ResultAsync, type Result} from 'neverthrow'
 import type {Chunks} from './streams.js'
 
-/** One pass over data, such as an upload or the read-back that follows it. */
+/** One stage of a data transfer, such as the upload of a backup or the verification that follows it. */
 export interface Pass {
   /**
-   * The action to display during this pass over the data, such as `verifying`. Default: the action of the whole
+   * The label to display during this stage of the transfer, such as `verifying`. Default: the label of the whole
    * transfer.
    */
   readonly action?: string | undefined
   readonly totalBytes?: number | undefined
-  /** Set if the byte counts are estimated from another count, such as a number of files. */
+  /** Set if the progress in bytes is only an estimate, for example from the number of files processed. */
   readonly isEstimate?: boolean
   /**
-   * Set if progress arrives in large, infrequent steps, so that the remaining time must be estimated from the overall
-   * average.
+   * Set if progress is reported in large, infrequent jumps. The remaining time is then estimated from the average speed
+   * since the start.
    */
   readonly isBatched?: boolean
 }
 
-/** Reports the progress of one pass over the data. */
+/** A progress meter for one stage of a data transfer, such as the upload or the verification. */
 export interface Meter {
   /**
    * Sets the number of bytes processed so far.
@@ -44,13 +44,13 @@ const current = new AsyncLocalStorage<Transfer>()
 export class Transfer {
   static #running = 0
   /**
-   * The transfer's active progress meters, oldest first. Each stage of a pipeline has one, so their byte counts
-   * overlap.
+   * The transfer's active progress meters, oldest first. Each stage of the transfer has its own meter, so the same
+   * bytes can be counted more than once.
    */
   readonly passes = new Set<OpenPass>()
   /** Total bytes that all stages of the transfer have processed. If this stops growing, the transfer has stalled. */
   movedBytes = 0
-  /** The action to display while no data moves, such as `loading databases`. */
+  /** The progress label to display while the transfer moves no data, such as `loading databases`. */
   phase: string | undefined
 
   /** Runs `work` so that every progress meter started inside it reports to this transfer. */

@@ -17,7 +17,7 @@ const PROVIDERS = dictionary<RegExp>({
   s3: /^AWS_/,
   swift: /^(?:OS|ST)_/,
 })
-/** The rclone backends whose flags and variables use a shorter name than their type. */
+/** Maps rclone backend types to the short names used in their flags and environment variables, such as `gcs`. */
 const SHORT_NAMES = dictionary<string>({
   'google cloud storage': 'gcs',
   'google photos': 'gphotos',
@@ -25,7 +25,8 @@ const SHORT_NAMES = dictionary<string>({
 })
 const CREDENTIAL = /ACCOUNT|CREDENTIAL|HEADERS|KEY|PASS|SAS_URL|SECRET|TOKEN|USER(?!_AGENT)/
 /**
- * Matches rclone variables that belong to no remote, such as those that unlock its config file or a TLS certificate.
+ * Matches rclone's global environment variables, which are not specific to one remote. Examples are the passwords for
+ * its config file and its TLS client key.
  */
 const GLOBAL = /^RCLONE_(?:CONFIG|CONFIG_DIR|CONFIG_PASS|PASSWORD_COMMAND|CLIENT_KEY|CLIENT_PASS)$/
 const SECTION = /^\[(.+)\]/
@@ -63,7 +64,10 @@ export class RcloneRemotes {
     this.#add(repository.replace(/^rclone:/, ''))
   }
 
-  /** False if a remote has no readable definition, as in an encrypted config file. */
+  /**
+   * True if the definitions of all needed rclone remotes could be read. That is not possible if rclone's config file is
+   * encrypted, for example.
+   */
   get areKnown(): boolean {
     return [...this.#remotes.values()].every((options) => options.has('type'))
   }

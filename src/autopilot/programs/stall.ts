@@ -35,7 +35,8 @@ export class StallWatch {
   isStalled = false
   #checks = 0
   /**
-   * The number of the last stall check at which the program had made progress, and its I/O and CPU usage at that point.
+   * The last time that the watched program made progress, as a count of stall checks. Also holds its I/O and CPU usage
+   * at that time.
    */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
@@ -60,8 +61,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // A long gap between two retries means that the request succeeded in between, so restart the stall timeout for
-      // it.
+      // If restic has not retried a request for a long time, the request must have succeeded in between. Restart its
+      // stall timeout in that case.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -124,7 +125,10 @@ export function countOutput(pipe: Counted & Readable): void {
   })
 }
 
-/** Returns the bytes that have passed through a pipe of a child process; 0 for its input if the runtime does not count them. */
+/**
+ * Returns how many bytes have passed through a pipe of a child process. For stdin, this is 0 if the JavaScript runtime
+ * does not count them.
+ */
 export function pipedBytes(pipe: object): number {
   const {bytesWritten = 0, outputBytes = 0} = pipe as Counted
   return bytesWritten + outputBytes

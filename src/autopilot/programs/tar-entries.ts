@@ -16,7 +16,7 @@ const TYPES = ['file', 'link', 'symlink', 'character-device', 'block-device', 'd
 
 /** All metadata of a tar entry, enough to write the entry again without loss. */
 export interface TarEntry {
-  /** Absolute path of the entry, without a trailing slash. `..` is not resolved. */
+  /** Absolute path of the tar entry, without a trailing slash. `..` is not resolved. */
   readonly path: ByteString
   readonly type: (typeof TYPES)[number]
   readonly mode: number
@@ -37,7 +37,7 @@ export interface TarEntry {
 type PaxRecord = readonly [name: ByteString, value: ByteString]
 type Extent = readonly [offset: number, length: number]
 
-/** Returns the next bytes of an entry's data. */
+/** Returns the next `length` bytes of a tar entry's data. */
 export type Take = (length: number) => Chunks
 
 const MAX_EXTENTS = 2 ** 20
@@ -53,7 +53,7 @@ export function padding(length: number): Buffer {
   return ARCHIVE_END.subarray(0, padded(length) - length)
 }
 
-/** Reads a stream in pieces of any length. Throws if it ends early. */
+/** Reads exact numbers of bytes from a stream. Throws if the stream ends early. */
 export class ByteReader {
   readonly #source: AsyncIterator<Uint8Array>
   #chunk: Uint8Array = new Uint8Array(0)
@@ -78,7 +78,10 @@ export class ByteReader {
   }
 }
 
-/** Reads an archive to its end. Data that the consumer does not take is skipped. Throws if the archive is malformed. */
+/**
+ * Yields each entry of a tar archive. File contents that the caller does not read are skipped. Throws if the archive is
+ * malformed.
+ */
 export async function* readEntries(chunks: Chunks): AsyncGenerator<{entry: TarEntry; take: Take}, undefined> {
   const pieces = piecesOf(chunks)
   async function* contents(length: number): Chunks {
@@ -188,7 +191,7 @@ function encodeBlock(name: ByteString, flag: string, size: number, entry: TarEnt
   const {device: [major, minor] = [0, 0], gid, link = '', mode, mtime, uid} = entry
   const block = Buffer.alloc(BLOCK)
   function writeNumber(value: number, offset: number, length: number): void {
-    // Write 0 if the number does not fit into the field, because the PAX header has the real value.
+    // If a number does not fit into its tar header field, write 0. The PAX extended header has the real value.
     block.write((fits(value, length) ? value : 0).toString(8).padStart(length - 1, '0'), offset)
   }
 

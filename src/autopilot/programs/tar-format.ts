@@ -45,9 +45,9 @@ export interface TarHeader {
   readonly link: string
   /** The entry's modification time in seconds since 1970, with fractions. */
   readonly modifiedAt: number
-  /** The size of the contents in the archive. */
+  /** The number of bytes that the entry's contents take up in the tar archive. */
   readonly storedBytes: number
-  /** The size of a sparse file with its holes. */
+  /** The full size of a sparse file, including its holes. */
   readonly sparseBytes: number | undefined
   /** The entry's name, link target and pax records as undecoded bytes. */
   readonly raw: {
@@ -57,7 +57,10 @@ export interface TarHeader {
   }
 }
 
-/** A piece of a tar stream. `other` covers padding, the end-of-archive marker, and everything after a format error. */
+/**
+ * A piece of a tar stream. The kind `other` is used for padding, the end-of-archive marker, and all bytes after a
+ * format error.
+ */
 export type TarPiece =
   | {readonly kind: 'header'; readonly bytes: Buffer; readonly header: TarHeader}
   | {readonly kind: 'contents' | 'other'; readonly bytes: Buffer}
@@ -128,7 +131,10 @@ export class TarSplitter {
     }
   }
 
-  /** Reads a tar header together with the extension blocks before it. Returns undefined if more data is needed. */
+  /**
+   * Reads a tar header together with the pax records and GNU long names that precede it. Returns undefined if more data
+   * is needed.
+   */
   #headerAt(data: Buffer, start: number): TarPiece | undefined {
     let records = this.#globalRecords
     let longName: string | undefined
@@ -248,7 +254,7 @@ function validSize(value: number | string): number {
   return size
 }
 
-/** Adds up the bytes of a header. The checksum field counts as spaces. */
+/** Computes the checksum of a tar header by adding up its bytes. The checksum field itself is treated as spaces. */
 function checksumOf(data: Buffer, start: number): number {
   let sum = 8 * 0x20
   for (let index = 0; index < BLOCK; index++) sum += data[start + index]!

@@ -5,11 +5,11 @@ import {absoluteName} from './tar.js'
 
 /** One file or directory in a backup, with everything below it. */
 export interface Subtree {
-  /** Absolute path of the subtree's root in the backup. */
+  /** Absolute path of the file or folder to extract from the backup. */
   readonly path: string
   /**
-   * Hard links in the selected folder that point to a file outside it. The archive stores their data under that outside
-   * name. One link per file is enough.
+   * Hard links in the selected folder whose data the tar archive stores under a path outside that folder. If several
+   * links point to the same file, listing one is enough.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }
@@ -22,7 +22,7 @@ export interface Subtree {
 export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtree): Chunks {
   const newNames = new Map(outsideLinks.map(({link, stored}) => [stored, link]))
 
-  /** Returns the header to write, or undefined to skip the entry. */
+  /** Returns the header to write to the filtered tar archive, or undefined to skip the entry. */
   function select(bytes: Buffer, {link, name, sparseBytes, type}: TarHeader): Buffer | undefined {
     const file = absoluteName(name)
     const newName = newNames.get(file)

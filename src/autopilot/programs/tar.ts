@@ -24,7 +24,7 @@ export interface StagedFiles {
   readonly paths: readonly string[]
 }
 
-/** The files that tar reads. */
+/** Selects the files to put into a tar archive. */
 interface Selection {
   readonly paths: readonly string[]
   /** Patterns of files to exclude. */
@@ -78,7 +78,7 @@ export function listingProgram(selection: Selection, files: readonly string[], r
   return {command: 'tar', host: selection.host, args: [...args, '--', ...names]}
 }
 
-/** True if the output of `listingProgram` contains a file or directory. */
+/** True if tar printed the given file or directory in its listing (see `listingProgram`). */
 export function isListed(file: string, output: string): boolean {
   return ['', '/'].some((slash) => `\n${output}`.includes(`\n${relative(file)}${slash}\n`))
 }
@@ -104,7 +104,7 @@ export function unpackingProgram(target: string, host: Program['host']): Program
   return {
     command: 'tar',
     host,
-    // Warnings about dates in the future are disabled, because they would hide important ones.
+    // Disable tar's warnings about file dates in the future, because they would bury important warnings.
     args: [
       '--extract',
       '--file=-',
@@ -149,7 +149,7 @@ function excluding(pattern: string): string[] {
   return [`--${isDeep ? '' : 'no-'}wildcards-match-slash`, `--exclude=${pattern.replace(/^\.\*/, '.?*')}`]
 }
 
-/** Makes a path relative to `/`. The leading `./` ensures that it does not look like an option. */
+/** Converts an absolute path to a relative one that starts with `./`, so that tar cannot mistake it for an option. */
 export function relative(path: string): string {
   return `.${path === '/' ? '/' : path}`
 }
@@ -201,10 +201,12 @@ export class TarListing {
     this.#isRead = true
   }
 
-  /** Call this after the data was read. Rejects if the archive was invalid or incomplete, or if a callback threw. */
+  /**
+   * Finishes listing the tar archive, after all its data was read. Rejects if the archive was invalid or incomplete, or
+   * if a callback threw.
+   */
   end(): Promise<void> {
-    // Require that the stream was read to its end, because the consumer may have stopped early, even before the first
-    // byte.
+    // Succeed only if the tar stream was read to its end. Its consumer may have stopped early, or never started.
     if (this.#error === undefined && this.#isRead && this.#splitter.isComplete) return Promise.resolve()
     return Promise.reject(this.#error ?? new Error(this.#splitter.defect ?? 'the end of the archive is missing'))
   }

@@ -12,7 +12,7 @@ import {listBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf, type Target} from '../settings/target.js'
 
-/** A backup from before a possible loss of data. */
+/** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
 export interface HeldBackup {
   readonly finding: Finding
   readonly backup: Backup
@@ -68,8 +68,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // Also read the reported problems from the newest backup's metadata. The state database does not have them if the
-    // backup belongs to another config file.
+    // If the newest backup was made with another config file, the state database does not know its reported problems.
+    // Read them from the backup's metadata.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),

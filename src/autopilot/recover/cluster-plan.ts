@@ -24,11 +24,11 @@ export interface ClusterRequest {
   readonly exportFiles: ReadonlyMap<string, string>
   /** The guests to restore, filtered by the `--only` flag. */
   readonly guests: readonly SavedGuest[]
-  /** The values of `--map`. */
+  /** The values of the `--map` flag, which replace the lost cluster's node, storage and bridge names with new ones. */
   readonly map: readonly string[]
   /**
-   * SSH access to the nodes, used to check folders and devices and to restore settings that need root. Without SSH, a
-   * guest that needs them is either skipped or restored without those settings.
+   * SSH access to the nodes. The recovery uses it to check folders and devices, and to restore guest settings that need
+   * root. Without SSH, the affected guests are either skipped or restored without those settings.
    */
   readonly ssh?: NodeShell
 }
@@ -49,8 +49,8 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // `--map OLD=NEW` also accepts the old cluster's storages and bridges as NEW, because the recovery may recreate
-      // them.
+      // In `--map OLD=NEW`, NEW may also be a storage or bridge of the lost cluster, because the recovery may recreate
+      // it.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

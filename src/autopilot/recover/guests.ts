@@ -53,8 +53,8 @@ export function planWithGuests(
         continue
       }
 
-      // Check that a guest could be restored even if it still exists, because a recovery rehearsal assumes that all
-      // guests are lost.
+      // A recovery rehearsal assumes that all guests are lost. So check that a guest could be restored even if it still
+      // exists.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
@@ -122,7 +122,7 @@ export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle):
       const name = settings['name'] ?? settings['hostname']
       return {
         subject: `${kind} ${name === undefined ? id : `${String(name)} (${id})`}`,
-        message: 'it was never backed up',
+        message: 'the guest was never backed up',
       }
     })
 }

@@ -30,12 +30,11 @@ const ENTRIES = `for folder; do
   done
 done`
 
-/** Prints each path that does not exist. */
+/** Shell script that prints each given path that does not exist. */
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
 /**
- * Folders that do not count as existing data when checking whether a restore would overwrite something. A restore never
- * changes them.
+ * Folders that a restore never changes. They are ignored when checking whether a restore would overwrite existing data.
  */
 const UNTOUCHED: ReadonlySet<string> = new Set(['lost+found', DISPLACED_FOLDER])
 
@@ -69,8 +68,8 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // This recovery may already have restored another service into one of the folders. Allow that data, but check that
-  // the folder contains nothing else.
+  // This recovery may already have restored another service's data into one of the folders. That data is not a
+  // conflict, but anything else in the folder is.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
@@ -81,7 +80,7 @@ export function surveyHost(
     const entries = parents.size === 0 ? [] : yield* query(ENTRIES, ['sh', ...parents], service.host, programs)
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
-    if (service.type === 'plugin') return ok({hostname, conflict: 'its plugin may overwrite existing data'})
+    if (service.type === 'plugin') return ok({hostname, conflict: "the service's plugin may overwrite existing data"})
     if (yield* replacesGuest(autopilot, service, backup, own)) return ok({hostname, conflict: 'the guest exists'})
     const application = service.type === 'docker' ? await readApplication(service, programs) : undefined
     const [container] = application?.isOk() === true ? application.value.containers : []
@@ -90,8 +89,8 @@ export function surveyHost(
 }
 
 /**
- * True if a restore would overwrite an existing guest. The hypervisor is asked directly, because checking for the
- * guest's files could miss it.
+ * True if a restore would overwrite an existing guest. This asks the hypervisor, because a guest can exist even if its
+ * files are not at the backed-up paths.
  */
 function replacesGuest(
   autopilot: Autopilot,
@@ -110,8 +109,9 @@ function replacesGuest(
 }
 
 /**
- * True if a recovery can leave a libvirt, ESXi or plugin guest as it is: the guest is defined, and the host paths in
- * its backup exist. False if that cannot be checked. The guest may still have lost a disk, or the data on one.
+ * True if a libvirt, ESXi or plugin guest still exists, so that a recovery does not have to restore it. The guest must
+ * be defined on its host, and its backed-up paths must exist there. The contents of its disks are not checked. False if
+ * the host cannot be queried.
  */
 export async function hasIntactGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Promise<boolean> {
   const exists = await autopilot.drivers.source(service).guestExists?.()
@@ -125,7 +125,7 @@ function parentsOf(path: string): string[] {
   return parent === path ? [] : [parent, ...parentsOf(parent)]
 }
 
-/** True if the host of a service is this guest, according to its host name or its static address. */
+/** True if a service runs inside this guest, judging by the guest's host name or static IP address. */
 export function runsIn({host}: ServiceSettings, hostname: string, {savedConfig}: BundledGuest): boolean {
   if (host === undefined) return false
   const shortName = (name: string): string | undefined => name.toLowerCase().split('.')[0]

@@ -8,7 +8,10 @@ import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
 
-/** For this long after restoring data, a recovery assumes that nobody has changed it, and may overwrite it again. */
+/**
+ * How long freshly restored data is assumed to be unmodified. During this time, a recovery may overwrite the data
+ * again.
+ */
 const UNUSED_MS = 3_600_000
 
 /** One invocation of a command that plans, continues or retries a recovery. */
@@ -25,7 +28,10 @@ export interface RecoveryAttempt {
 /** A guest that a recovery has restored, and that is the host of a service. */
 export interface RecoveredHost {
   readonly guest: string
-  /** True if the recovery may still replace the service's files inside this guest. */
+  /**
+   * True if the service's files in the restored guest are assumed to be unmodified, so that the recovery may overwrite
+   * them.
+   */
   readonly isOwn: boolean
 }
 
@@ -38,9 +44,9 @@ export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: num
 }
 
 /**
- * Returns the restored guest that hosts a service, and whether the recovery may still overwrite the service's files in
- * it. Overwriting is allowed for an hour after the guest became usable. It ends sooner if a recovery finishes with
- * nothing to retry for the service.
+ * If a service runs inside a guest that was restored, returns that guest. Also returns whether the recovery may
+ * overwrite the service's files there. That is allowed for an hour after the guest became usable, or until a recovery
+ * ends with nothing left to retry for the service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,

@@ -37,7 +37,7 @@ export interface Planning {
   readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
 }
 
-/** A service with the outcome of the search for its backup. */
+/** A service to recover, with the backup that was chosen for it or the reason why there is none. */
 interface Candidate {
   readonly service: ServiceSettings
   readonly found: Result<Backup, Failure>
@@ -113,8 +113,8 @@ function selectServices(
 }
 
 /**
- * Chooses the backup from which to recover a service. If that backup lacks any data, adds a note for the user to
- * `manual`.
+ * Chooses the backup from which to recover a service. If that backup lacks any data, adds a note to the list of manual
+ * steps.
  */
 async function chooseFor(
   {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
@@ -258,7 +258,8 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
-    // When sorting services by backup age, give all backups from the same run the same time.
+    // Give all backups from the same run the same time, so that their order within that run does not affect the order
+    // of recovery.
     return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
   }
   const names = services
@@ -273,7 +274,10 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   const notes: Note[] = [
     ...bundle.lacks.map((lack) => ({subject: 'autopilot', message: `the recovery bundle lacks ${lack}`})),
     ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
-    ...unsaved.map(({name}) => ({subject: name, message: 'it was never backed up, because it has backup: false'})),
+    ...unsaved.map(({name}) => ({
+      subject: name,
+      message: 'the service was never backed up, because the config file sets "backup: false"',
+    })),
   ]
   if (bundle.nodeFolder !== undefined) {
     notes.push({
@@ -286,7 +290,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   if (bundle.destination !== PRIMARY) {
     notes.push({
       subject: 'autopilot',
-      message: `the recovery uses the copies in ${bundle.destination}, so the primary destination may be lost`,
+      message: `the recovery uses the backup copies in ${bundle.destination}, so the primary destination may be lost`,
       hint: 'Connect or replace the primary destination. The status reports missing backups until you run: homelab autopilot backup run',
     })
   }

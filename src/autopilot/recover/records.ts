@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * True unless an earlier recovery restored the service with a different `--before` time. That recovery may have used a
- * backup that was forged after the break-in.
+ * Checks that an earlier recovery of the service, if any, used the same `--before` time as this one. With a different
+ * time, it may have restored a backup that an intruder forged.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)

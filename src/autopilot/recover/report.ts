@@ -15,7 +15,10 @@ export interface ServiceReport {
    * - `open`: the recovery was interrupted before finishing this service.
    */
   readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
-  /** Set if the guest already existed and was not restored. `status` then describes only its health checks. */
+  /**
+   * Set if the recovery skipped the guest because it still existed. The `status` field then reflects only the guest's
+   * health checks.
+   */
   readonly kept?: true
   readonly vmid?: number
   readonly node?: string

@@ -72,10 +72,10 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Checks that restoring a service would not overwrite existing data on its host. Data written by this recovery does not
- * count. Fails with `refused` if there is other data. Returns a step result if no restore is needed, for example
- * because the restored guest already contains newer files.
- * @param hasBegun true if an earlier attempt may have written the data that is there
+ * Checks that restoring a service would not overwrite existing data on its host, and fails with `refused` if it would.
+ * Data that this recovery wrote is ignored. Returns a finished result if the service needs no restore, for example
+ * because its guest was restored with newer files.
+ * @param hasBegun true if the existing data may come from an earlier attempt at this restore
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
   const {autopilot, plan, service} = work
@@ -100,14 +100,14 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     const {guest} = host
     const ofGuest = plan.services.find((other) => other.name === guest)?.backup
     if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
-    const message = `its files were restored as part of ${guest}, whose backup is newer`
+    const message = `the service's files were restored with the guest ${guest}, whose backup is newer`
     return ok({message, backupTime: ofGuest.time, manual: [{subject: name, message, hint}]})
   })
 }
 
 /**
- * Returns the other services on the same host that this run has restored. Services restored by earlier runs are left
- * out, because their data may have changed since.
+ * Returns the other services on the same host that the current recovery run has restored. Services restored by earlier
+ * runs are left out, because their data may have changed since.
  */
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
@@ -130,7 +130,7 @@ function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
     const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
     if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
-    const message = `it shares files with ${work.service.name}, whose older backup was restored last and overwrote them`
+    const message = `an older backup of ${work.service.name} was restored later, and overwrote files that both services share`
     return {subject: name, message, hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`}
   })
 }
@@ -151,7 +151,7 @@ function awaitHost(work: ServiceWork, backup: Backup): Async<HostSurvey> {
 
 /**
  * Restores a service from a backup.
- * @param begun the run of an earlier attempt
+ * @param begun the run ID of an earlier attempt at this restore, if any
  */
 async function restoreFrom(
   work: ServiceWork,

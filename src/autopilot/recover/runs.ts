@@ -27,7 +27,7 @@ export interface RecoveryOptions extends RunOptions {
   readonly since: number
   /** Returns the options for restoring cluster resources. Called only if the recovery includes a Proxmox cluster. */
   applySettings(): Promise<Pick<ApplySettings, 'keepSecret' | 'staged'>>
-  /** Installs the config file of the autopilot, with its secrets. */
+  /** Installs the recovered config file and its secrets on this machine. */
   install(plan: RecoveryPlan): Result<StepResult, Failure>
 }
 
@@ -73,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Records every error except an interruption as a failure, never as "unknown". Later recovery steps need to know
-   * whether this step succeeded. Running the recovery again retries the failed steps.
+   * Records a recovery step that ends with an error as failed, because later steps need a definite outcome. Only an
+   * interrupted step is recorded as unknown. Running the recovery again retries the failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'
@@ -121,7 +121,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
     const hint = `Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({
       subject: copy.name,
-      message: `${root} has no backups, so its disk may be missing. Nothing is copied there yet`,
+      message: `${root} has no backups, so its disk may be missing. No backups are copied there for now`,
       hint,
     })
   }

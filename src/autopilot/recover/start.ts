@@ -15,7 +15,7 @@ import {resultOf} from './records.js'
 import type {ServiceWork} from './restore.js'
 import {restoreStep, type StepResult} from './types.js'
 
-/** How long a service may take to start. It then gets the same time again to pass its health checks. */
+/** How long a recovered service may take to start, in ms. The same limit then applies to passing its health checks. */
 const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
@@ -33,7 +33,9 @@ export function startService(work: ServiceWork): Async<StepResult> {
       return fail('refused', 'not started, because it was not restored')
     if (guest?.wasRunning === false)
       return ok({
-        message: isKept(work) ? 'no health check ran, because it was stopped before' : 'stopped, as it was before',
+        message: isKept(work)
+          ? 'no health check ran, because the guest was stopped on the old cluster'
+          : 'stopped, as it was before',
       })
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
@@ -54,8 +56,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
   const needed = new Set(dependsOn(settings, planned.name))
-  // Ignore dependencies that are a node's system files. Those are only restored to a separate folder, so no service
-  // needs them to start.
+  // Ignore a dependency on the backup of a node's system files. Those files are only restored to a separate folder, so
+  // no service needs them to start.
   const missing = plan.services.find(
     ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
   )
@@ -109,7 +111,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   const {autopilot, planned} = work
   const {settings, signal, timing} = autopilot
   const checks = settings.monitoring.services.find(({name}) => name === planned.name)
-  if (checks === undefined || !isChecked(checks)) return ok({message: 'it has no health check'})
+  if (checks === undefined || !isChecked(checks)) return ok({message: 'the service has no health check'})
   // Ask for the guest's status directly. Monitoring uses the cluster's list of guests, which shows a start up to ten
   // seconds late.
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})

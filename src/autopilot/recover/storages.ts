@@ -64,8 +64,8 @@ function newNodes(settings: Settings | undefined, mapping: readonly NameMapping[
 }
 
 /**
- * Returns the saved options of a storage. They must be set when the storage is created, because a recovery never
- * changes an existing storage.
+ * Returns the options that a storage had in the old cluster. They must be set when the storage is recreated, because a
+ * recovery never changes an existing storage.
  */
 function exportedOptions(settings: Settings = {}): Record<string, string> {
   const usable = Object.entries(settings).filter(([key, value]) => !UNPORTABLE.has(key) && !isMasked(value))

@@ -60,7 +60,7 @@ export interface StepResult {
   readonly message?: string
   readonly hint?: string
   readonly manual?: readonly Note[]
-  /** The updated plan for each guest, made after the cluster's storages and bridges were restored. */
+  /** The recovery plan for each guest, updated after the cluster's storages and bridges were restored. */
   readonly guests?: readonly GuestPlan[]
   readonly mapping?: readonly NameMapping[]
   /** The ID of the run that restores the service. It is saved before the restore changes anything. */

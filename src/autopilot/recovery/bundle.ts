@@ -49,7 +49,10 @@ export interface Bundle {
    */
   readonly exportFiles: ReadonlyMap<string, string>
   readonly guests: readonly BundledGuest[]
-  /** The storages that a new cluster needs before it can read the backups on them. */
+  /**
+   * The Proxmox storages that hold the backups. A rebuilt cluster must add them before it can restore anything from
+   * them.
+   */
   readonly storages: readonly BackupStorage[]
   /**
    * The folder with the saved system files of the nodes, in one subfolder per node. Absent if the recovery bundle has

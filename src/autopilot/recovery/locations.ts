@@ -36,7 +36,7 @@ export class Locations {
     readonly cluster: ClusterMap,
   ) {}
 
-  /** The node name of this machine, or an empty list if it is not a node of the cluster. */
+  /** A list with this machine's node name if it is a node of the cluster, and an empty list otherwise. */
   get ownNodes(): string[] {
     return this.cluster.nodes.filter((node) => node === ownName())
   }
@@ -72,7 +72,7 @@ export class Locations {
     return location.isElsewhere ? location : this.#asGuest(location, location.with)
   }
 
-  /** Returns the location of an archive folder or a restic repository. */
+  /** Returns the physical location of a backup folder or restic repository, such as this machine or a file server. */
   ofFolder({repository, root = '/'}: BackupSettings): Location {
     if (repository !== undefined && !path.isAbsolute(repository)) {
       const host = repositoryHost(repository)
@@ -96,9 +96,9 @@ export class Locations {
   }
 
   /**
-   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The
-   * filesystem on which the copies were last seen is included too. For example, if a USB disk is not mounted, its
-   * copies end up on the system disk.
+   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The result
+   * also covers the filesystem on which the copies were last seen. This matters if a USB disk is not mounted, because
+   * its copies then end up on the system disk.
    * @param implied the location that the destination's address implies
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
@@ -143,8 +143,8 @@ export class Locations {
   }
 
   /**
-   * Adds the dependencies of a machine that is itself a guest, such as a virtual NAS. Such a machine is lost if its
-   * node or one of its storages is lost.
+   * If a machine is itself a guest, such as a virtual NAS, adds its node and storages to its location. Losing any of
+   * them means losing the machine.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
@@ -168,7 +168,7 @@ function localDevices(services: readonly ServiceSettings[]): number[] {
       ...paths,
       ...restorePaths,
     ])
-  // A network share is not lost with this machine, and accessing it blocks if its server is down.
+  // Skip network shares: their data survives the loss of this machine, and accessing one blocks if its server is down.
   const folders = ['/', ...sources.filter((source) => shareOf(source) === undefined)]
   return folders.flatMap((folder) => {
     try {

@@ -24,7 +24,7 @@ export interface NodeFiles {
  */
 export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   const pve = (await autopilot.cluster()).unwrapOr(undefined)
-  // Simulated nodes have no files.
+  // The simulator's nodes have no system files to read.
   if (pve === undefined || pve.simulatesHosts) return {files: [], gaps: []}
   const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = await pve.repository(Inventory).resources('node').unwrapOr({nodes: []})
@@ -46,7 +46,7 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   return {files: all.flatMap(({files}) => files), gaps: all.flatMap(({gaps}) => gaps)}
 }
 
-/** Parses the output of `PRINT_FILES`. Files with unusual names are skipped. */
+/** Parses the system files of a node, as printed by the `PRINT_FILES` script. Files with unusual names are skipped. */
 export function parseNodeFiles(node: string, output: string): NodeFile[] {
   return output.split('\n').flatMap((line) => {
     const [, path, base64 = ''] = LINE.exec(line) ?? []

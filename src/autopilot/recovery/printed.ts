@@ -18,11 +18,11 @@ export interface PrintedKit {
    * config file itself.
    */
   readonly destination?: string
-  /** Set if the destination was chosen with `--destination`. */
+  /** Set if the user printed the recovery kit for a specific destination, with `--destination`. */
   readonly isChosen?: true
   /**
-   * The copies (such as `db@usb`) that are configured in the recovery kit's config file. Absent if the kit has no
-   * config file, or is from an earlier version.
+   * The backup copies that the config file in the recovery kit defines, each as `SERVICE@DESTINATION`. Absent if the
+   * kit has no config file, or was printed by an earlier version.
    */
   readonly targets?: readonly string[]
   /**

@@ -25,7 +25,9 @@ export interface Scenario {
  * home.
  */
 export class Survival {
-  /** The cached map of the cluster. Reading it costs one request per guest. */
+  /**
+   * The cluster's nodes, guests and storages. They are cached, because reading them costs one API request per guest.
+   */
   #cluster: Promise<ClusterMap> | undefined
 
   constructor(private readonly autopilot: Autopilot) {}
@@ -55,8 +57,8 @@ export class Survival {
     )
     if (cluster.isErr() && services.some((service) => isInCluster(service))) return general
 
-    // Look up the locations of the services and their backups only once for all remaining scenarios, because each
-    // lookup reads the database.
+    // Look up where the services and their backups are located only once, and reuse that for each remaining disaster
+    // scenario. Every lookup reads the state database.
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
     const unprinted = await unprintedPasswords(this.autopilot)
     const placements = services.map((service) => this.#placement(service, locations, unprinted))
@@ -76,7 +78,7 @@ export class Survival {
     lost: string,
     cluster: Result<ClusterMap, Failure>,
   ): Promise<Result<readonly Survivor[], Failure>> {
-    // Even file backups may depend on the cluster, because a guest may serve their destination.
+    // Use the cluster's layout even for file backups, because their destination may be a share on one of its guests.
     const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
@@ -130,8 +132,8 @@ export class Survival {
   }
 
   /**
-   * Returns the planned backup location of a service that has no backups yet. Returns nothing if copy destinations are
-   * configured, because no single location then holds all backups.
+   * Returns where a service's backups will be stored, for a service that has none yet. Returns an empty list if copies
+   * are configured, because the backups will then be in several locations.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
@@ -170,14 +172,15 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // If a storage's encryption key is not in a printed recovery kit, only the cluster's nodes have it. Losing one
-      // node then loses the key only if it is the only node.
+      // Unless a storage's encryption key is in a printed recovery kit, it exists only on the cluster's nodes. Every
+      // node has it, so losing one node loses the key only in a single-node cluster.
       if (unprintedKeys(autopilot, storages).includes(storage))
         keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
     }
 
     const scanProblem =
-      autopilot.catalog.scan(target)?.failure?.message ?? 'its newest backup was not verified or seen recently'
+      autopilot.catalog.scan(target)?.failure?.message ??
+      'the newest backup at this destination has not been checked recently'
     return {
       destination: destination.name,
       time: newest.time,

@@ -18,7 +18,9 @@ import {freeBytes, isPrivate} from '../state/backup-folder.js'
 import {testContents} from './contents.js'
 import {inPhase, type TestProof, type RunningTest} from './trial.js'
 
-/** A restore context that records no progress, because an interrupted test starts over. */
+/**
+ * The context for restoring files in a restore test. It records no progress, because an interrupted test starts over.
+ */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
 /**
@@ -57,7 +59,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
   const free = freeBytes(TEMPORARY) ?? 0
   if (sizeBytes * 2 <= free) return ok(TEMPORARY)
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
-  const needed = `a restore test of ${formatSize(sizeBytes)} needs twice that size`
+  const needed = `restoring ${formatSize(sizeBytes)} for a test needs twice that much space`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
     hint: 'Free some space there. A restore test can also use the backup folder, if no other user or machine can write to it',
   })
@@ -107,7 +109,8 @@ function restoreAndCompare({autopilot, backup, open, service}: RunningTest, fold
  * number of regular files. Fails with `check-failed` at the first difference.
  */
 function compareFiles(entries: readonly FileEntry[], folder: string): Async<number> {
-  // If paths overlap, an archive contains a file twice, and the later entry replaces the earlier one.
+  // If the backed-up paths overlap, the archive contains some files twice. Compare only the later entry, because it
+  // overwrites the earlier one.
   const latest = new Map([...COMPARED_TYPES].map((type) => [type, new Map<string, FileEntry>()]))
   for (const entry of entries) {
     // Skip files whose names are not valid UTF-8. They are listed with replacement characters, so they cannot be found
@@ -116,7 +119,7 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
   }
 
   return safeTry(async function* () {
-    if (entries.length === 0) return fail('check-failed', 'no file was restored')
+    if (entries.length === 0) return fail('check-failed', 'the restore test restored no files')
     let count = 0
     for (const entry of entries) {
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue

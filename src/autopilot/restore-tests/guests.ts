@@ -87,7 +87,7 @@ async function boot(
     if (!isShellRefused(ran.error)) return err(ran.error)
     if (shell === undefined)
       return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
-    trial.warn(bootOnlyWarning('its guest agent cannot run a shell'))
+    trial.warn(bootOnlyWarning("the VM's guest agent cannot run a shell"))
     return ok('guest agent answers')
   }
 
@@ -100,7 +100,7 @@ async function boot(
   )
 }
 
-/** Returns the checks that run inside the test guest. */
+/** Returns the health checks that a restore test runs inside the restored guest. */
 function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly string[]): InsideCheck[] {
   // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
   // guest.
@@ -136,7 +136,8 @@ async function runChecks(
     const output = ran.value.trim()
     const failed = failure('check-failed', `${name}: ${output.split('\n').slice(0, 3).join('; ')}`)
     if (output === '') passed.push(name)
-    // Continue after a check that cannot run, because the remaining checks may still find a fault.
+    // If one health check cannot run, continue with the others, because they may still find a fault in the restored
+    // guest.
     else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
     else if (output === NO_SYSTEMD) continue
     else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed)

@@ -46,7 +46,7 @@ export function isolationBreach(
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )
-    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source} from outside the test`
+    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source} from outside the restore test`
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',

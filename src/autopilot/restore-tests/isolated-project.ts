@@ -3,13 +3,13 @@ import {defined} from '../../domain/defined.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A Compose service from a backup, with the image and mounts that this machine provides for it. */
+/** A Compose service to start in a restore test, with the image and mounts that it gets on this machine. */
 export interface TestService {
   readonly name: string
   /** The settings of the Compose service. They come from the backup, so they are untrusted. */
   readonly config: Fields
   readonly isJob: boolean
-  /** ID of the image on this machine. */
+  /** ID of the Docker image on this machine. */
   readonly image: string
   /** The TCP ports that the image exposes. */
   readonly exposed: readonly number[]
@@ -18,14 +18,14 @@ export interface TestService {
 }
 
 export interface TestMount {
-  /** Path on this machine. */
+  /** The path on this machine that is mounted into the test container. */
   readonly source: string
   readonly destination: string
   readonly isReadOnly: boolean
 }
 
 export interface IsolatedProject {
-  /** The services of the Compose file. */
+  /** The `services` section of the Compose file that is generated for the restore test. */
   readonly services: Readonly<Record<string, Fields>>
   /** The Compose service whose network namespace the other test containers share. */
   readonly owner: string
@@ -76,7 +76,7 @@ export function extraCapabilities({config}: Pick<TestService, 'config'>): string
   return listOf(config['cap_add']).flatMap((name) => (isDefaultCapability(name) ? [] : String(name)))
 }
 
-/** Returns why a service cannot run in isolation, or undefined if it can. */
+/** Returns why a Compose service cannot be isolated from the host for a restore test, or undefined if it can. */
 export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
   if (config['network_mode'] === 'host') return `${name} uses the network of its host, so it cannot be isolated`
   const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
@@ -211,7 +211,7 @@ export function portsOf({ports}: Fields): [number, number][] {
   })
 }
 
-/** Returns the names under which other containers know a service. */
+/** Returns the host names under which other containers can reach a Compose service. */
 function hostNamesOf({config, name}: TestService): string[] {
   const networks = Object.values(fieldsOf(config['networks']))
   const aliases = networks.flatMap((network) => listOf(fieldsOf(network)['aliases']))

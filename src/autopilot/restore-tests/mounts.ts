@@ -12,7 +12,7 @@ import type {RecordedService} from './recorded-services.js'
 export interface TestFolders {
   /** The folder with the restored files. */
   readonly root: string
-  /** The folder for the files that the test adds. It is on the same filesystem as `root`. */
+  /** The folder for the restore test's own temporary files. It is on the same filesystem as the restored files. */
   readonly scratch: string
   /** Maps the data directory of each original database to the directory into which its dump was loaded for the test. */
   readonly databases: ReadonlyMap<string, string>
@@ -38,8 +38,9 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // A container with write access to a mount could replace a nested mount's folder with a symbolic link to the host.
-    // To prevent that escape, mount a hard-linked copy of the nested folder from a safe location.
+    // If one mounted folder lies inside another, writable one, a test container could replace it with a symbolic link
+    // to any path on the host. To prevent that, mount a hard-linked copy of the inner folder, kept outside the writable
+    // one.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -66,10 +67,10 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Do not mount a restored database directory where the container already has a more specific mount.
+      // Skip a restored database directory if it lies inside another, more deeply nested mount of the container.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
-    if (found.length === 0) warn(`${service.name} runs without ${source}, which is not in the backup`)
+    if (found.length === 0) warn(`${service.name} is tested without ${source}, which is not in the backup`)
     return found
   })
 }

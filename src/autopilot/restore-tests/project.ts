@@ -60,7 +60,10 @@ interface Context {
   warn(text: string): void
 }
 
-/** The checks that passed, or the reason why the containers cannot be started on this machine. */
+/**
+ * The result of starting a Compose project in a restore test: either the checks that passed, or why its containers
+ * cannot run on this machine.
+ */
 export type ProjectResult = {readonly passed: readonly string[]} | {readonly notStarted: string}
 
 interface Sandbox extends IsolatedProject {
@@ -100,7 +103,7 @@ export function tryProject(
     const sandbox = {...isolated, name, recorded}
     const sources = new Set(mounts.flat().map(({source}) => source))
     const remove = (using: Programs) => runDocker(REMOVE, [name], undefined, using)
-    // A test that was killed may have left containers.
+    // Remove any containers left over from a restore test that was killed.
     yield* await remove(programs)
     const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
     const result = await withCleanup(tested, () => programs.finish(remove(programs.uninterruptible())))
@@ -123,7 +126,7 @@ function obstacleOf(service: RecordedService): string | undefined {
   const unknown = files.find(({content}) => content === undefined)
   return unknown === undefined
     ? whyNotIsolated(service)
-    : `${name} gets ${unknown.destination} from its host, not from the backup`
+    : `${name} mounts ${unknown.destination} from its host, and the backup does not contain it`
 }
 
 /** Creates the containers, and starts them only if Docker confirms that they are isolated. */
@@ -185,7 +188,9 @@ function isServer({config, container}: RecordedService): boolean {
   return portsOf(config).length > 0 || (container?.isRunning === true && config['restart'] !== 'no')
 }
 
-/** Waits until all containers work, and runs the checks of the service in their network. */
+/**
+ * Waits until all containers of a restore test are healthy, and runs the service's health checks inside their network.
+ */
 function waitUntilHealthy(sandbox: Sandbox, {checks, clock, programs, signal}: Context): Async<readonly string[]> {
   const {name: project, owner, ports, recorded} = sandbox
   const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(withInnerPort(check, ports)) ?? []) : []))

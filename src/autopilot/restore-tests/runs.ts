@@ -58,7 +58,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected readonly kind = 'restore-test'
   protected override readonly retriesMissedSteps = true
 
-  /** Returns the services to test next. */
+  /** Chooses the services for the next round of restore tests. */
   choose(): readonly ServiceSettings[] {
     const {settings, state} = this.autopilot
     const {count, of} = state.rounds(this.kind)
@@ -99,13 +99,13 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // The choice of backup depends on the number of tests so far. A real test counts itself, so add one to make the
-    // preview choose the same backup.
+    // Which backup is tested depends on the number of recorded restore tests. A real test is already recorded when it
+    // chooses, so add one here to make the preview choose the same backup.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
 
-  /** Tests the newest backup of a service. Drills use this as well. */
+  /** Runs a restore test on the newest backup of a service. Recovery drills also use this method. */
   test(
     run: string,
     service: ServiceSettings,
@@ -198,7 +198,10 @@ function isObstacle(failed: Failure): boolean {
   return isNotTestable(failed) && !isUnreachableFailure(failed)
 }
 
-/** Chooses the backup for the nth test of a service. Tests of copies rotate through the destinations. */
+/**
+ * Chooses the backup for a service's nth restore test. When it is the turn of a backup copy, the copy destinations are
+ * used in rotation.
+ */
 function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: number): Async<Backup> {
   return safeTry(async function* () {
     const targets = number % COPY_INTERVAL === 0 ? await testableCopies(autopilot, service) : []

@@ -25,9 +25,9 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the name of the outage that explains why a run step failed, such as `node pve2`. Either the step reports the outage, or the
- * health checks have found that the outage affects the step's service or storage. An outage explains only a step that could not reach
- * something or has an unknown outcome, and never a failure such as a full disk.
+ * Returns the name of the outage that made a step of a run fail, such as `node pve2`. The outage is taken from the
+ * step's result, or from the health checks of its service and storage. Health checks are used only if the step could
+ * not reach something or its outcome is unknown, so that a full disk is never blamed on an outage.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined

@@ -54,7 +54,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
    * successful result is too old.
    */
   protected readonly alertsByAge: boolean = false
-  /** True if the first failure ends the run. */
+  /** If true, the job stops at the first service or node that fails. */
   protected readonly failFast: boolean = false
 
   /**
@@ -82,8 +82,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // A new scheduled run replaces the steps that earlier runs missed. Steps that were missed because the service was
-      // locked have had no alert yet, so send one now.
+      // A new scheduled run cancels the pending retries of earlier runs. If a retry was pending because the service was
+      // locked, the user has had no alert about it yet, so send one now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -133,7 +133,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
       const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
-      // Announce the end of the outage here, because monitoring may be off or may not have checked the cluster since.
+      // Send the "reachable again" alert from this job, because monitoring may be off or may not have noticed yet that
+      // the outage is over.
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
@@ -214,8 +215,9 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // The step could not be started. Record that only if the step is new: a partly done step must stay resumable, and
-      // another process that is running the same run records its own result.
+      // The step could not be started. Record the failure only for a new step, because a partly finished step must stay
+      // resumable. Also record nothing if another process is executing the same run, because that process records the
+      // result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -226,7 +228,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return ok(before.result as T)
     }
 
-    // This step was marked as failed in the meantime, because a newer run has taken over its work.
+    // A newer run has taken over this step's work, and has marked the step as failed.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
       return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))
@@ -252,8 +254,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         const {details, hint, kind, message} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
-        // A step that has already made progress is not marked for an automatic retry, because the retry would start it
-        // from scratch instead of resuming it.
+        // Do not retry a job step automatically if it has already made progress. The retry would start from scratch
+        // instead of resuming.
         const isMissed =
           this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
@@ -303,7 +305,7 @@ export function failureText({hint, message}: Failure): string {
   return hint === undefined ? message : `${message}\n${hint}`
 }
 
-/** True if a step is unfinished, or has to be repeated. */
+/** True if a job step is unfinished, or has to be repeated. */
 function isOpen({outcome, state}: Step): boolean {
   return state !== 'done' || outcome === 'unknown' || outcome === 'missed'
 }

@@ -121,7 +121,7 @@ export class Transfers {
     try {
       if (statuses.length === 0) {
         fs.rmSync(file, {force: true})
-        // Listing all transfers also deletes the progress files of killed processes.
+        // Call `all` only for its side effect: it deletes the progress files that killed processes left behind.
         this.all()
       } else {
         fs.mkdirSync(folder, {recursive: true, mode: 0o700})

@@ -15,7 +15,7 @@ import {fileSettings} from './paths.js'
 
 const {backup_paths: _, ...settings} = fileSettings
 
-/** A Compose project, or a container that was started with `docker run`. */
+/** The service type for a Compose project, or for a container that was started with `docker run`. */
 export const compose: ServiceKind = {
   type: 'docker',
   description:
@@ -79,7 +79,7 @@ export const compose: ServiceKind = {
   }),
 }
 
-/** Returns the service that `init` proposes for an application. */
+/** Returns the service entry that `autopilot init` proposes for a discovered Docker application. */
 export function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
   if ('compose' in identity) return {name, settings: identity}
   const isStopped = containers.every(({status}) => status === 'exited' || status === 'created')

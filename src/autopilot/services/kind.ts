@@ -16,7 +16,7 @@ import type {ServiceFiles} from '../sources/kind.js'
 /** The settings of a service as written in the config file. */
 export type Fields = Readonly<Record<string, unknown>>
 
-/** A setting that is missing from the config file. */
+/** A required setting that is missing from the config file, with advice on how to set it. */
 export interface Missing {
   readonly path: readonly string[]
   readonly remedy: string
@@ -26,7 +26,7 @@ export interface Missing {
 export interface Finder {
   /** Shell script that prints a line for each service: the type of the service, a space, and its name or folder. */
   readonly script: string
-  /** Converts one output line of the discovery script to services. */
+  /** Returns the services that one line of the discovery script's output describes. */
   read(place: string, host: RemoteHost | undefined, programs: Programs): ResultAsync<readonly Found[], Failure>
 }
 
@@ -35,16 +35,16 @@ export interface Found {
   readonly name: string
   /** The service type. Default: the type whose discovery script found the service. */
   readonly type?: string
-  /** A note for the user about the proposed settings. */
+  /** A note for the user about the settings that are proposed for the discovered service. */
   readonly note?: string
   /**
-   * The config key in which to store the original name, such as `domain` for a libvirt VM. It is needed if the service
-   * gets a different name in the config file.
+   * The config key for the service's name on its host, such as `domain` for a libvirt VM. The key is needed only if the
+   * config file uses a different name for the service.
    */
   readonly nameSetting?: string
   /** The settings that identify the service on its host. */
   readonly settings?: Fields
-  /** Additional settings to write to the config file. */
+  /** Additional settings to write to the config file for the discovered service. */
   readonly options?: Fields
 }
 
@@ -62,12 +62,15 @@ export interface ServiceKind {
   readonly withoutFiles?: string
   /** Converts the type-specific config keys to service settings. Omit it if there is nothing to convert. */
   read?(settings: Fields): Partial<ServiceSettings>
-  /** Returns required settings that are missing. */
+  /** Returns the required settings that a service's entry in the config file lacks. */
   missing?(settings: Fields): readonly Missing[]
   /** Returns the built-in health checks (without timeouts) for a service that has none in the config file. */
   checks?(service: Partial<ServiceSettings>): readonly (Fields & {readonly type: string})[]
   readonly finder?: Finder
-  /** Set if the service describes the NAS system of its host. All other services on that host depend on it. */
+  /**
+   * Set if this service type represents a NAS operating system, such as Unraid. All other services on the same host
+   * depend on such a service.
+   */
   readonly platform?: {
     readonly storage: StorageLayout
     /** Adapts a service type, such as `docker`, to the specifics of this NAS system, such as Unraid. */
@@ -87,7 +90,7 @@ export interface ServiceKind {
    */
   limitations?(service: ServiceSettings, autopilot: Autopilot): Async<readonly Limitation[]>
   /**
-   * Describes the files of a service that is backed up as files. Estimates use it to measure them without making a
+   * Says where a file-based service keeps its files. The storage estimate uses this to measure them without making a
    * backup.
    */
   readonly layout?: ServiceFiles
@@ -100,12 +103,12 @@ export interface ServiceKind {
   updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): PromiseLike<Result<Updater, Failure>>
 }
 
-/** Returns the `ServiceKind` members for a service type that is backed up as files. */
+/** Builds the backup and restore functions of a file-based service type from a description of its files. */
 export function fromFiles(layout: ServiceFiles): Pick<ServiceKind, 'layout' | 'source'> {
   return {layout, source: (service, autopilot) => fileSource(service, layout, autopilot)}
 }
 
-/** Returns the `ServiceKind` members for a service type whose services are guests of a hypervisor. */
+/** Builds the backup, start/stop and update functions of a service type from a hypervisor driver. */
 export function fromHypervisor(
   driver: (service: ServiceSettings, autopilot: Autopilot) => Hypervisor,
 ): Pick<ServiceKind, 'power' | 'source' | 'updater'> {

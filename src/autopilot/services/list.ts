@@ -27,7 +27,10 @@ export const SERVICES: readonly ServiceKind[] = [
   pluginGuest,
 ]
 
-/** Returns the definition of a service's type, adapted to the NAS system on which the service runs. */
+/**
+ * Returns the implementation of a service's type, such as `docker`. If the service runs on a NAS system such as Unraid,
+ * returns the variant for that system.
+ */
 export function kindOf({platform, type}: Pick<ServiceSettings, 'platform' | 'type'>): ServiceKind {
   const kind = [...SERVICES, clusterExport].find((candidate) => candidate.type === type)!
   return platform === undefined ? kind : kindOf({type: platform.type}).platform!.adapt(kind)

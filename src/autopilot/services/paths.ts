@@ -66,13 +66,13 @@ export const fileSettings = {
   ),
 }
 
-/** Returns a problem if a service has no `backup_paths` although it is backed up. */
+/** Reports the `backup_paths` setting as missing if a service has backups enabled but lists no paths or databases. */
 export function missingPaths({backup, backup_paths: paths, databases}: Fields): readonly Missing[] {
   const isListed = [paths, databases].some((list) => Array.isArray(list) && list.length > 0)
   return backup === false || isListed ? [] : [{path: ['backup_paths'], remedy: 'list the folders to back up'}]
 }
 
-/** The file layout of service types that back up the `backup_paths` from the config file. */
+/** Determines the files to back up for service types that simply use the `backup_paths` setting. */
 export const listedFiles: ServiceFiles = {
   paths: async (service, programs) =>
     service.paths.length === 0 && service.databases === undefined

@@ -25,8 +25,8 @@ export const systemd: ServiceKind = {
 }
 
 /**
- * Stops a unit for a restore, and returns a function that starts it again. A unit that is not installed, as on a new
- * host, does not block the restore.
+ * Stops a systemd unit for a restore, and returns a function that starts it again. If the unit is not installed, as on
+ * a new host, the restore continues.
  */
 async function stopUnit(
   {host, unit}: UnitService,

@@ -33,7 +33,8 @@ export async function withoutTestGuests(
     if (read.isErr()) return isReserved && known.length === 0 && (isTagged || guest.status === 'unknown')
     const config = read.value
     if (known.some(({identity}) => !identity || identity === identityOf(type, config))) return false
-    // A guest gets its tags and disks at the end of its restore. Until then, or if the restore fails, it has nothing to back up.
+    // Also skip a guest without disks if it is being created or has a VMID reserved for restore tests. A restore adds
+    // tags and disks only at the end, so until then there is nothing to back up.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     return isTagged && !isOnline(config) && (isReserved || (await wasRestored(pve, guest)))

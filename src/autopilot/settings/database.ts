@@ -63,7 +63,7 @@ export interface DatabasePlan {
   readonly method: CaptureMethod
   /** The Docker container in which the dump program runs. */
   readonly container?: string
-  /** Why the running database cannot be backed up consistently. `remedy` says how to fix that. */
+  /** Why the database cannot be backed up consistently while it is running. The `remedy` field says how to fix that. */
   readonly problem?: string
   readonly remedy?: string
   /**

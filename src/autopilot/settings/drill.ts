@@ -50,7 +50,7 @@ export function drillProblems(
   return drills.flatMap(({name, steps}, index) => [
     ...(drills.findIndex((drill) => drill.name === name) === index
       ? []
-      : [{path: [index, 'name'], message: 'is already used by another drill', remedy: 'rename one of the drills'}]),
+      : [{path: [index, 'name'], message: 'another drill already has this name', remedy: 'rename one of the drills'}]),
     ...steps.flatMap((step, at) =>
       (typeof step === 'string' ? [] : step.restore)
         .filter((service) => !stored.has(service) && (areAll || services.some((other) => other.name === service)))

@@ -15,7 +15,7 @@ export type HealthState = 'down' | 'failing' | 'maintenance' | 'unknown' | 'unre
 /** The state of a service, a node, a storage or a connection after its last check. */
 export interface Health extends Monitored {
   readonly state: HealthState
-  /** When the current state began, in ms since 1970. */
+  /** When the current health state began, in ms since 1970. */
   readonly since: number
   readonly checkedAt: number
   /**
@@ -39,7 +39,7 @@ export interface Observation extends Monitored {
    * list was fetched.
    */
   readonly at: number
-  /** Why the check failed. Absent if it succeeded. */
+  /** Why the health check failed. Absent if it passed. */
   readonly problem?: string
   readonly responseMs?: number
 }
@@ -85,8 +85,8 @@ export function evaluateHealth(
     return state !== 'up' && state !== 'unknown'
   }
   /**
-   * Follows failed dependencies to the root cause of a failure. Returns the item itself if all its dependencies are
-   * healthy.
+   * Follows the chain of failed dependencies to the root cause of an outage. If all dependencies are healthy, the
+   * failed service or node is itself the cause.
    */
   const rootOf = (failed: Monitored): Monitored => {
     const result = results.get(failed.name)
@@ -184,7 +184,7 @@ function next(
 
 const isUnchecked = ({problem}: Observation): boolean => problem?.startsWith(CANNOT_CHECK) === true
 
-/** True if the check has to be repeated to know whether a service is down. */
+/** True if a health check must be repeated before it is clear whether the service is up or down. */
 export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<string, Health>): boolean {
   if (state === 'unreachable') return cause !== undefined && all.get(cause.name)?.state === 'up'
   return state === 'failing' || (state === 'down' && count > 0)

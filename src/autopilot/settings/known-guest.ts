@@ -203,8 +203,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // Do not rename a guest whose name clashes with a non-guest service in the config file. The clash is reported as an
-    // error when the config file is loaded.
+    // If a guest has the same name as a non-guest service in the config file, keep the guest's service name. The
+    // conflict is reported as an error when the config file is loaded.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])

@@ -3,7 +3,10 @@ import type {AutopilotSettings, ServiceSettings} from './settings.js'
 /** A feature that the host of a service does not support, for example because of its license. */
 export interface Limitation {
   readonly feature: 'backup' | 'power' | 'restore' | 'restore-test' | 'rollback'
-  /** Explains the limitation, such as `the free license of ESXi does not allow snapshots`. */
+  /**
+   * A phrase that tells the user why the host lacks a feature, such as `the free license of ESXi does not allow
+   * snapshots`.
+   */
   readonly text: string
   readonly remedy?: string
 }

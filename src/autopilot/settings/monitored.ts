@@ -1,6 +1,6 @@
 /**
- * The display name for each kind of monitored item. Every name that is not a service name contains a space, so the two
- * cannot collide.
+ * Builds the display name for each kind of monitored item. Items other than services always get a name with a space, so
+ * that it cannot collide with a service name.
  */
 const NAMES = {
   service: (key: string) => key,

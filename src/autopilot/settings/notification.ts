@@ -19,8 +19,7 @@ interface EventKind {
   readonly severity: Severity
   readonly title: string
   /**
-   * The category of the problem that the event opens or resolves. An event without a category is a one-time
-   * announcement.
+   * The category of the problem that this notification event reports or resolves. Absent for one-time announcements.
    */
   readonly topic?: Topic
   /** True if the event resolves an open problem. */
@@ -46,7 +45,7 @@ export const EVENTS = {
   quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
   node_down: {severity: 'critical', title: 'down', topic: 'health'},
   file_not_used: {severity: 'warning', title: 'changes not applied', topic: 'health'},
-  /** The title is empty, because each problem that `homelab doctor` finds has its own title. */
+  /** This event has no default alert title, because each problem that `homelab doctor` finds has its own title. */
   cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
   channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
   restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
@@ -102,7 +101,10 @@ export interface Notification {
   readonly text: string
   /** The command suggestion from the last line of the alert's `text`, if there is one. */
   readonly nextStep?: string
-  /** Replaces the event's default alert title. Use `titleOf` to get the complete title. */
+  /**
+   * A custom title for the alert, used instead of the default title for its event. Use `titleOf` to get the complete
+   * title.
+   */
   readonly title?: string
   /** Creation time in ms since 1970. */
   readonly createdAt: number

@@ -19,8 +19,8 @@ export interface StorageLayout {
    */
   isOverview(path: string): boolean
   /**
-   * Returns the host paths of those container mounts that do not hold the application's own data. An example is a
-   * shared media library.
+   * Returns the host paths of a container's mounts that hold shared data, such as a media library, instead of the
+   * application's own data.
    */
   sharedMounts(application: string, mounts: readonly MountedPath[]): string[]
 }

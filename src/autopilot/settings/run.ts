@@ -23,8 +23,8 @@ export function isUnreachableFailure({details, kind}: Failure): boolean {
 }
 
 /**
- * Marks a failure as caused by a dependency that is down. The step is retried later, and only the dependency sends an
- * alert.
+ * Marks a failure as caused by a dependency that is down. The failed job step is retried later, and an alert is sent
+ * only about the dependency.
  */
 export function causedBy(dependency: string, failed: Failure): Failure {
   return {...failed, details: {...failed.details, reason: 'dependency-down', dependency}}

@@ -72,23 +72,25 @@ export interface ServiceSettings {
   readonly sqlite?: string
   readonly databases?: readonly DeclaredDatabase[]
   readonly consistency?: Consistency
-  /** Folder or file of the Compose project. Only for `docker`. */
+  /** The folder or file of the Compose project. Only for services of type `docker`. */
   readonly compose?: string
-  /** Name of the Compose project, if several were started from `compose`. */
+  /** Name of the Compose project. Needed if several projects were started from the same folder or Compose file. */
   readonly project?: string
-  /** Name of a container that was started with `docker run`. Only for `docker`, instead of `compose`. */
+  /**
+   * Name of a container that was started with `docker run`. A service of type `docker` sets either this or `compose`.
+   */
   readonly container?: string
-  /** Plugin that backs up and restores the service. Only for `plugin` and `plugin-guest`. */
+  /** The plugin that backs up and restores the service. Only for the service types `plugin` and `plugin-guest`. */
   readonly plugin?: Plugin
-  /** Name of the virtual machine in libvirt. Only for `libvirt`. */
+  /** Name of the virtual machine in libvirt. Only for services of type `libvirt`. */
   readonly domain?: string
-  /** The VM and its host. Only for `esxi`. */
+  /** The VM and its ESXi host. Only for services of type `esxi`. */
   readonly esxi?: EsxiVmSettings
-  /** Name of the guest on its hypervisor. Only for `plugin-guest`. */
+  /** Name of the guest on its hypervisor. Only for services of type `plugin-guest`. */
   readonly guest?: string
   /** Name or address of the hypervisor's host, if the autopilot does not log in to it over SSH. */
   readonly runsOn?: string
-  /** Name of the systemd unit. Only for `systemd`. */
+  /** Name of the systemd unit. Only for services of type `systemd`. */
   readonly unit?: string
   /**
    * The hooks: shell commands that run on the host before and after the backup reads its files. Not used for guests.
@@ -133,7 +135,7 @@ export interface RestoreTestSettings {
   readonly targetMs?: number
   /** How long the temporary guest of a restore test is kept after the test, in ms. */
   readonly delayMs: number
-  /** Keep the temporary guests of a restore test until the next test. */
+  /** True to keep the temporary guests of a restore test until the next test. */
   readonly keep: boolean
   readonly onSuccess: boolean
   readonly onFailure: boolean
@@ -192,7 +194,7 @@ export interface BackupSettings {
 /** Where backups are stored: the primary destination, or one that receives copies. */
 export interface DestinationSettings {
   readonly name: string
-  /** Set for the destination that receives new backups. */
+  /** Set for the primary destination, to which new backups are written before they are copied elsewhere. */
   readonly isPrimary?: true
   /** Names of the services whose backups are copied to this destination. Absent for all services. */
   readonly services?: readonly string[]
@@ -279,7 +281,7 @@ export interface AutopilotSettings {
   /** Default time limit for external programs, in ms. */
   readonly programMs: number
   readonly backup: BackupSettings
-  /** The destinations that receive copies. */
+  /** The additional destinations to which backups are copied. */
   readonly copies: readonly DestinationSettings[]
   readonly monitoring: MonitoringSettings
   readonly updates: UpdateSchedule
@@ -294,8 +296,8 @@ export interface AutopilotSettings {
   /** When the daemon sends the weekly summary. Absent if the summary is turned off. */
   readonly summarySchedule?: string
   /**
-   * Set if the config file has `guests: all`. `listed` holds the services that are also configured by name. `isLeftOut`
-   * tests a guest against the `except` list.
+   * Set if the config file selects all guests (`guests: all`). `listed` holds the services that are also configured by
+   * name. `isLeftOut` is true for a guest that the `except` list excludes.
    */
   readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
   /** The guests to exclude (names, VMIDs and selectors), exactly as written under `except` in the config file. */

@@ -16,7 +16,7 @@ interface MinAges {
 }
 
 interface UpdateBase extends MinAges {
-  /** False if a Compose project is updated without being backed up first. */
+  /** False to skip the backup before updating a Compose project or an Unraid container. */
   readonly backup?: boolean
   /** Host on which the update runs, through SSH. Default: the guest, or the host of the service. */
   readonly host?: RemoteHost
@@ -139,7 +139,7 @@ export interface AgeRule extends Required<MinAges> {
 
 export interface AgedUpdates {
   readonly updates: readonly AvailableUpdate[]
-  /** When each available version was first seen. These times replace those recorded by the previous update check. */
+  /** When each available update was first seen. This list replaces the one from the previous update check. */
   readonly sightings: readonly Sighting[]
 }
 

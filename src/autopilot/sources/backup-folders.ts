@@ -48,7 +48,10 @@ export function excludedFolders(
   })
 }
 
-/** Returns all paths by which a local file can be reached: its own, and those through symbolic links in `paths`. */
+/**
+ * Returns the path of a local file, plus any alternative paths that reach the same file through a symbolic link in
+ * `paths`.
+ */
 export function namesOf(file: string, paths: readonly string[]): string[] {
   const real = realPath(file)
   const aliases = paths
@@ -68,8 +71,8 @@ function realPath(file: string): string {
 }
 
 /**
- * Finds user files that are stored in a backup destination folder below `paths`. They are not backed up, because
- * destination folders are excluded.
+ * Finds user files that would be missed by a backup of `paths` because they are inside a backup destination's folder.
+ * Such folders are always excluded from backups.
  */
 export function filesBesideBackups(
   paths: readonly string[],

@@ -77,13 +77,15 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const hasHook = startedAt !== undefined
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
-      // If two components have the same name, keep the later, more specific one. For example, a backed-up path may also
-      // be the signing key.
+      // If two components of the backup have the same name, keep the later entry, which is more specific. For example,
+      // a configured path may also be listed as the excluded signing key.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
 
-  /** Passes the files to `use`, which can read them as a tar stream or, where possible, one by one. */
+  /**
+   * Passes the files to back up to the callback `use`. It can read them as a tar stream or, where possible, one by one.
+   */
   function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>): Async<T> {
     const payload = payloadOf(service, files, selection, overlay, programs)
     if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)

@@ -48,7 +48,7 @@ export interface WithDatabases<T> {
 
 /**
  * Predicts the backup method for each database of a service. Fails with `config-invalid` or `not-found` if a configured
- * database is not among its files, and like `findDatabases`.
+ * database is not among the service's files. Also passes on the failures of `findDatabases`.
  */
 export function databasePlans(sources: Sources): Async<DatabasePlan[]> {
   const {programs, service} = sources

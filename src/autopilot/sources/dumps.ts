@@ -28,7 +28,7 @@ import {
 import type {Selection} from './selection.js'
 
 const PRINT = String.raw`-type f -printf '%T@ %s %D:%i %p\0' 2>/dev/null; true`
-/** Prints the files that match a find expression. */
+/** Shell command that prints the files that match the `find` expression in its arguments. */
 const FIND = `find "$@" ${PRINT}`
 /**
  * Shell script that finds dumps that a hook may have written to the wrong folder. It prints recent files in the hook's
@@ -45,7 +45,7 @@ const FIND_AGAIN = String.raw`sleep 1
 find /proc/[0-9]*/fd -maxdepth 1 -type l -perm -200 -exec stat -L --printf '%d:%i\0' {} + 2>/dev/null
 find "$@" -maxdepth 0 ${PRINT}`
 
-/** The most that Linux's clock for file times lags behind the real time. */
+/** On Linux, file timestamps can lag behind the system clock by up to this many seconds. */
 const TICK_SECONDS = 0.01
 /** Tolerance for a file server's slow clock when checking that a known dump file was rewritten for this backup. */
 const CLOCK_TOLERANCE_SECONDS = 60
@@ -67,7 +67,7 @@ interface File extends FoundFile {
 
 interface Dump extends File, CheckedDump {
   readonly known: KnownDump | undefined
-  /** The start of the file's contents. Undefined if the host lacks the program to decompress it. */
+  /** The first bytes of the dump file. Undefined if the host has no program to decompress the file. */
   readonly contents: Contents | undefined
 }
 
@@ -145,8 +145,8 @@ export function dumpComponents(
   }
 
   /**
-   * Checks dump files for damage. A file that another process is still writing is treated as application data, unless
-   * earlier backups show that it is a dump.
+   * Checks database dump files for damage. A file that another process is still writing is assumed not to be a dump,
+   * unless earlier backups show that it is one.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -170,8 +170,9 @@ export function dumpComponents(
   }
 
   /**
-   * Finds dumps that a hook wrote outside the backed-up paths, probably by mistake. If the backup already contains a
-   * dump, such files are assumed to be temporary, unless they were reported before.
+   * Finds database dumps that a `pre` hook wrote outside the backed-up paths, probably by mistake. If the backup
+   * already contains a dump, the outside files are assumed to be temporary. They are then returned only if they were
+   * reported before.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -238,8 +239,8 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
 }
 
 /**
- * Marks a dump file as required, so that an alert is sent if it disappears. Used for dumps that are listed directly
- * among the backed-up paths.
+ * Marks a dump file as required, so that an alert is sent if it disappears. Used if the dump file itself is one of the
+ * backed-up paths.
  */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component

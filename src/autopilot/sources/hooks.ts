@@ -6,7 +6,7 @@ import {strictShellArguments} from '../programs/strict-shell.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ServiceFiles} from './kind.js'
 
-/** Default time limit for `pre` and for `post`. */
+/** Default time limit for each of a service's `pre` and `post` backup hooks. */
 export const COMMAND_MS = 3_600_000
 /** Time limit for merging the changes made during a backup into the disks of a virtual machine. */
 const THAW_MS = 2 * 3_600_000

@@ -12,8 +12,8 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The backed-up paths that the restore skips with a warning. A folder listed in `roots` is restored even if it is
-   * inside one of them.
+   * The backed-up paths that the restore skips with a warning. If a path to replace (see `roots`) lies inside a skipped
+   * path, it is still restored.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
@@ -36,17 +36,17 @@ export interface ServiceFiles {
   /** Returns the absolute paths to back up. Fails with `not-found` if one of them does not exist. */
   paths(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /**
-   * Returns the folders and files that an in-place restore may write to. They come from the config file and the host, never
-   * from the backup. Default: `paths`.
+   * Returns the folders and files that an in-place restore may write to. They come from the config file and the host,
+   * never from the backup. By default, these are the paths that are backed up.
    */
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Default backup paths that may be empty or disappear without causing a warning. */
   readonly optionalPaths?: readonly string[]
-  /** Returns warnings about data that a backup of `paths` may lack. */
+  /** Returns warnings about data of the service that its file backup may miss. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /**
-   * True if restic may read the service's auto-detected paths directly from disk, instead of from a tar stream. That is
-   * always allowed for paths in the `backup_paths` setting.
+   * True if restic may read the service's auto-detected paths directly from disk, instead of from a tar stream. Paths
+   * from the `backup_paths` setting may always be read directly.
    */
   readonly allowsDirectRead?: boolean
   /**
@@ -58,20 +58,25 @@ export interface ServiceFiles {
   readonly database?: string
   /** Returns the error hint for a backup that contains files outside the folders that a restore may write to. */
   foreignHint?(service: ServiceSettings): string
-  /** Returns the working directory of the hooks, or a file in it. Default: the user's home folder. */
+  /**
+   * Returns the directory in which the `pre` and `post` backup hooks run. If the result is a file, its directory is
+   * used. Default: the user's home folder.
+   */
   hookFolder?(service: ServiceSettings): string | undefined
   /** Pauses writes to the service's files during the backup. `thaw` always runs afterwards, even if `freeze` failed. */
   readonly freeze?: Step
   readonly thaw?: Step
   /** Writes the files to back up into an empty folder, for a service without readable `paths`. Returns warnings. */
   write?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<readonly string[], Failure>>
-  /** Restores the service from a folder with the files that `write` produced. */
+  /** Restores the service from a folder with its exported files. This is the counterpart of the `write` method. */
   putBack?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<void, Failure>>
-  /** Returns the files, by name, that describe the service in `METADATA_FOLDER` of its backup. */
+  /**
+   * Returns metadata files that describe the service, by file name. They are stored in the backup's `METADATA_FOLDER`.
+   */
   describe?(service: ServiceSettings, programs: Programs): Async<ReadonlyMap<string, string>>
   /**
-   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. If this is
-   * defined, `restorable` is not used.
+   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. If a service
+   * type has this method, its `restorable` method is not used.
    * @param storedPaths the paths that the backup lists as its contents
    */
   prepareRestore?(
@@ -79,9 +84,12 @@ export interface ServiceFiles {
     backup: {readonly metadata: Metadata; readonly storedPaths: readonly string[]},
     programs: Programs,
   ): Async<RestoreSteps>
-  /** Describes the restore that `prepareRestore` would prepare. Changes nothing. */
+  /** Returns a preview of an in-place restore, such as the containers that it would stop. Changes nothing. */
   previewRestore?(service: ServiceSettings, storedPaths: readonly string[], programs: Programs): Async<RestorePreview>
-  /** Stops a service that has no `prepareRestore`, for a restore in place. Returns the step that starts it again. */
+  /**
+   * Stops the service before an in-place restore, and returns a function that starts it again. Used only if the service
+   * type has no `prepareRestore` method.
+   */
   stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
   /** A warning to show before the user confirms a restore in place. */
   readonly inPlaceWarning?: string

@@ -9,7 +9,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {filesBesideBackups} from './backup-folders.js'
 import type {Selection} from './selection.js'
 
-/** Prints the paths that exist and are not empty. */
+/** Shell script that prints each given path that exists and is not empty. */
 const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
 /** System folders with programs. Symbolic links into them do not point to a service's data, and are not reported. */
 const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
@@ -20,7 +20,7 @@ const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
 const NO_LONGER_USED = 'the last backup had it, but nothing uses it any more'
 
 interface Known {
-  /** The backed-up paths without symbolic links. */
+  /** The backed-up paths, with symbolic links resolved. */
   readonly realPaths: readonly string[]
   /** The components of the previous backup. */
   readonly previous: readonly Component[]
@@ -50,7 +50,8 @@ export function leftOutComponents(
       !excluded.some((root) => isWithin(file, root))
     const hasListedPaths = service.paths.length > 0
 
-    // A Compose project that was removed and started again gets new volumes, without the data of the old ones.
+    // Look for old Docker volumes that still hold data. If a Compose project is removed and started again, it can get
+    // new, empty volumes.
     const former = previous
       .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
       .map(({name}) => name)
@@ -63,14 +64,17 @@ export function leftOutComponents(
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))
 
     return ok([
-      ...explain(selection.keys, {leftOut: 'it is the key that signs backups', isIntended: true}),
+      ...explain(selection.keys, {leftOut: 'this file is the key that signs backups', isIntended: true}),
       ...explain(summarize(beside), {
-        leftOut: 'it is in a backup folder',
+        leftOut: 'this path is inside a backup folder',
         remedy: 'move it, or choose another backup folder',
       }),
       ...explain(abandoned, {leftOut: NO_LONGER_USED}),
-      ...explain(summarize(linked), {leftOut: 'there is only a symbolic link to it', remedy: 'add it to backup_paths'}),
-      ...explain(mounts, {leftOut: 'it is listed in exclude_mounts', isIntended: true}),
+      ...explain(summarize(linked), {
+        leftOut: 'the backed-up folders contain only a symbolic link to this path',
+        remedy: 'add it to backup_paths',
+      }),
+      ...explain(mounts, {leftOut: 'the exclude_mounts setting lists this mount', isIntended: true}),
     ])
   })
 }

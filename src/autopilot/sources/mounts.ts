@@ -27,7 +27,10 @@ export function disksOf(host: RemoteHost | undefined, paths: readonly string[], 
   }))
 }
 
-/** Fails with `refused` if writing to the paths would fill the mount point of a missing disk. */
+/**
+ * Fails with `refused` if a disk that the paths need is not mounted. Writing to them would then fill the filesystem
+ * underneath the mount point.
+ */
 export function checkDisks(host: RemoteHost | undefined, paths: readonly string[], programs: Programs): Async<void> {
   return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
     if (unmounted === undefined) return ok()

@@ -33,8 +33,8 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 }
 
 /**
- * Offers the files to back up to a destination, as a tar stream or, where possible, one by one. Temporary database
- * copies replace their originals. Nothing is read yet.
+ * Prepares a service's files for a backup destination to read, either as a tar stream or, where possible, one by one.
+ * Databases are replaced by their temporary copies. No file is read yet.
  */
 export function payloadOf(
   service: ServiceSettings,

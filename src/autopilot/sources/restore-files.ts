@@ -42,11 +42,14 @@ export interface RestoredFiles extends Report {
    * if everything was restored.
    */
   readonly target: string
-  /** The only file or folder that was restored. `files` and `sizeBytes` describe it. */
+  /** If only one file or folder was restored, its path. The fields `files` and `sizeBytes` then refer to it. */
   readonly path?: string
   readonly files?: number
   readonly sizeBytes?: number
-  /** Folder with the database dumps, after a restore to another folder. */
+  /**
+   * The folder that holds the restored database dumps. Set only if the files were restored to a separate folder instead
+   * of in place.
+   */
   readonly dumps?: string
   /** ID of the restore that was undone. */
   readonly undone?: string

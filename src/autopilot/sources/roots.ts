@@ -24,7 +24,7 @@ const VOLUME = /\/volumes\/[^/]+\/_data$/
 
 interface Description {
   readonly realPath: string
-  /** The inode and birth time of a directory. Absent for a file. */
+  /** Identifies a directory by its inode and creation time. Absent for a file. */
   readonly identity?: string
   readonly isEmptyVolume: boolean
 }
@@ -36,8 +36,8 @@ export interface Roots {
 }
 
 /**
- * Describes each backed-up path as a component of the backup. A disk that is mounted below such a path is a separate
- * component, because it can go missing on its own. Fails like `Programs.run`.
+ * Returns one backup component (a separately tracked part of the backup) for each backed-up path. A disk that is
+ * mounted below such a path gets its own component, because it can go missing on its own. Fails like `Programs.run`.
  * @param previous the components of the previous backup
  */
 export function rootComponents(
@@ -63,8 +63,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // Allow a symbolic link's target to disappear from later backups, because its files are tracked under the link's
-      // name. Otherwise, pointing the link elsewhere would look like data loss.
+      // If a backed-up path is a symbolic link, its files are tracked under the link's name. So the link's target may
+      // disappear from later backups without an alert. Otherwise, changing the link would look like data loss.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
@@ -91,7 +91,10 @@ export function rootComponents(
   })
 }
 
-/** True if a backed-up path has ever contained files. If such a path is empty later, each backup reports that. */
+/**
+ * True if a backed-up path has contained files in an earlier backup. If such a path becomes empty, every later backup
+ * reports it as a problem.
+ */
 export function wasUsed(name: string, previous: readonly Component[]): boolean {
   const component = previous.find((candidate) => candidate.name === name && candidate.leftOut === undefined)
   return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)

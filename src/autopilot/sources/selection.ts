@@ -28,11 +28,11 @@ const REMOTE_KEYS = '*/secrets/backup-key'
 
 /** The files of a service that go into a backup. */
 export interface Selection extends FileTree {
-  /** The destination folders on the host of the service. */
+  /** The backup destinations that are folders on the service's own host. */
   readonly backupFolders: readonly string[]
   /** The signing keys among the files. Anyone who could read one from a backup could forge backups, so they are excluded. */
   readonly keys: readonly string[]
-  /** The targets of all symbolic links among the files. */
+  /** The targets of all symbolic links among the files to back up. */
   readonly linkTargets: readonly string[]
 }
 

@@ -15,8 +15,8 @@ import {tarStream} from './tar-stream.js'
 import {discardFolder, emptyFolder} from './temporary.js'
 
 /**
- * A warning is raised if a top-level file disappears from a plugin's export, but only for exports with at most this
- * many entries. Larger exports probably hold user data, where deletions are normal.
+ * A plugin's export with at most this many top-level files is expected to always contain the same ones, so a missing
+ * file raises a warning. Larger exports probably hold user data, where deletions are normal.
  */
 const MAX_FIXED_ENTRIES = 20
 
@@ -64,8 +64,8 @@ async function entriesOf(folder: string, previous: readonly Component[]): Promis
 }
 
 /**
- * Removes the files that match the user's exclude patterns from a backup's list of contents. Otherwise, they would be
- * reported as empty.
+ * Drops excluded files and folders from the list of what a backup should contain. Otherwise, the autopilot would report
+ * them as empty in the backup.
  */
 function withoutExcluded(
   entries: readonly Component[],

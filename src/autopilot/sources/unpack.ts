@@ -10,12 +10,12 @@ import {listTar} from '../programs/tar.js'
 /** The error codes for writing to a pipe whose reader has exited. */
 const CLOSED_PIPE: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'])
 
-/** Returns the tar archive of a payload. Fails with `not-supported` if it has none. */
+/** Returns the data of a backup as a tar stream. Fails with `not-supported` if the data is in another format. */
 export function tarOf({stream}: Payload, id: string): Result<Stream, Failure> {
   return stream?.format === 'tar' ? ok(stream) : err(failure('not-supported', `cannot read the files in ${id}`))
 }
 
-/** Returns the files in the tar archive that `read` passes to its sink. Fails with the failure of `read`. */
+/** Lists the files in a tar archive. The `read` function supplies the archive's bytes. Fails if `read` fails. */
 export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQuery): Async<readonly FileEntry[]> {
   const {add, files} = fileCollector(query)
   function onFile(file: FileEntry): void {
@@ -26,13 +26,15 @@ export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQue
   return read((bytes) => listTar(bytes, onFile)).map(() => files)
 }
 
-/** Returns the failure for a backup that would write to a file outside of the folders of its service. */
+/**
+ * Returns the error for a backup that contains a file outside the service's folders, which a restore must not write.
+ */
 export function foreignFile(
   file: string,
   service: string,
   hint = 'The backup may have been tampered with, or backup_paths has changed since. To inspect the backup, restore it with --to DIR',
 ): Failure {
-  const message = `the backup has ${file}, which is outside of the folders of ${service}`
+  const message = `the backup contains ${file}, which is outside of the folders of ${service}`
   return failure('refused', message, {hint, details: {reason: 'foreign-file'}})
 }
 
@@ -42,8 +44,8 @@ export function foreignFile(
  */
 export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, programs: Programs): Async<void> {
   const pipe = async (): Promise<Result<void, Failure>> => {
-    // Start the program only when data arrives, so that there is nothing to clean up if the destination cannot be
-    // opened.
+    // Start the program only when the backup's data arrives. If the backup cannot be opened, there is then no process
+    // to clean up.
     const started: {running?: Running} = {}
     const read = await stream.read(async (bytes) => {
       const running = programs.start(program)
@@ -65,14 +67,17 @@ export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, program
 }
 
 /**
- * True if reading a backup failed because of the stored copy or its destination. A copy at another destination may then
- * still work.
+ * True if a backup could not be read because it is damaged or its destination is faulty. Another copy of the backup may
+ * then still work.
  */
 export function isReplicaAtFault({isUnreadable, kind}: ReadFailure): boolean {
   return kind === 'check-failed' || isUnreadable === true
 }
 
-/** Runs file operations. Fails with `no-capacity` or `task-failed` if they throw. */
+/**
+ * Runs filesystem operations, and converts an exception to a failure: `no-capacity` for a full disk, otherwise
+ * `task-failed`.
+ */
 export function tryFiles<T>(what: string, operation: () => Promise<T> | T): Async<T> {
   return ResultAsync.fromPromise(Promise.resolve().then(operation), (error) => {
     const {code, message} = error as NodeJS.ErrnoException

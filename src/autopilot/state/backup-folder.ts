@@ -160,13 +160,14 @@ function mountTable(): string {
 }
 
 /**
- * True if two folders or URLs refer to the same location. The folders do not have to exist yet. The first folder must
- * not be on a hung network share, because it is accessed.
+ * True if two folders or URLs refer to the same location. The folders do not have to exist yet. This function accesses
+ * the first folder, so it blocks if that folder is on an unresponsive network share.
  */
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
-  // Compare the network shares first: the second folder may be on a dead server, where any access would hang.
+  // Before accessing the folders, check that they are on the same network share. The second one may be on an
+  // unreachable server, where any access would hang.
   return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
 }
 

@@ -141,8 +141,8 @@ interface Connection {
   /** Why the database file cannot be used. Only set while the database is in memory. */
   readonly outage?: string
   /**
-   * The initial rows of the in-memory database. They are compared with its later rows to find the changes to write back
-   * to disk.
+   * The rows that the in-memory fallback database started with. Comparing them with the current rows shows which
+   * changes must be written back to disk.
    */
   readonly baseline?: Contents
 }

@@ -29,7 +29,7 @@ export interface CheckedHour {
 
 interface CheckResult {
   readonly health: Health
-  /** When the result was added, in ms since 1970. */
+  /** When the health check result was recorded, in ms since 1970. */
   readonly time: number
 }
 

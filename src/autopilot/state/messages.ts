@@ -37,7 +37,7 @@ export interface SubjectChange {
   readonly text: string
   /** Overrides the event's default alert title. */
   readonly title?: string
-  /** When the problem first appeared, if it was only confirmed later. */
+  /** When the problem first appeared. Set only if some time passed before the problem was confirmed. */
   readonly since?: number
   /** The impact of the problem, such as missed backups, shown in every alert about it. */
   readonly effect?: string
@@ -58,11 +58,11 @@ export interface Subject {
   readonly file: string
   /** The name of the affected service or other item, as shown in alerts. */
   readonly name: string
-  /** The state changes of the affected service or other item, oldest first. */
+  /** The state changes of this alert subject, such as a service going down or recovering, oldest first. */
   readonly turns: readonly SubjectChange[]
 }
 
-/** True if the latest problem of a service or other alerted item has been resolved. */
+/** True if the latest problem of an alert subject, such as a service's health, has been resolved. */
 export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
   const last = turns.at(-1)
   return last === undefined || kindOfEvent(last.event).isEnd === true
@@ -84,19 +84,24 @@ export class Messages {
     return row && subjectOf(row)
   }
 
-  /** Returns the services and other items about which a notification channel may still have to send an alert. */
+  /** Returns the alert subjects, such as a service's health, for which notifications may still be outstanding. */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
     return this.database.all(sql, file).map((row) => subjectOf(row))
   }
 
-  /** True if there is an unresolved problem of this category for the named item. */
+  /**
+   * True if the named service, node or other item has an unresolved problem under this alert topic, such as `backup`.
+   */
   isOpen(topic: Topic, name: string): boolean {
     const subject = this.subject(`${topic} ${name}`)
     return subject !== undefined && !isOver(subject)
   }
 
-  /** Returns the services and other items that have an unresolved problem of this category. */
+  /**
+   * Returns the services, nodes and other items that have an unresolved problem under this alert topic, such as
+   * `backup`.
+   */
   open(topic: Topic): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and key glob ? || ' *' order by key"
     const all = this.database.all(sql, topic).map((row) => subjectOf(row))
@@ -104,8 +109,8 @@ export class Messages {
   }
 
   /**
-   * Saves the alert history of a service or other item. `isSettled` stays false until every notification channel has
-   * sent its final notification about the item.
+   * Saves the alert history of a subject, such as a service's health. Set `isSettled` once every notification channel
+   * has received its final notification about that subject.
    */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))
@@ -132,7 +137,10 @@ export class Messages {
     this.database.run('delete from mutes where name = ?', name)
   }
 
-  /** Unmutes a service that was muted until its recovery. Does nothing unless the mute began before the given time. */
+  /**
+   * Unmutes a service's alerts if they were muted until the service is healthy again. A mute that began at or after the
+   * given time is kept.
+   */
   endMute(name: string, before: number): void {
     this.database.run('delete from mutes where name = ? and until is null and since < ?', name, before)
   }
@@ -167,7 +175,10 @@ export class Messages {
     )
   }
 
-  /** Returns the last sent and the pending notification of a channel about one service or other item. */
+  /**
+   * Returns two notifications about an alert subject, such as a service's health: the last one sent to the channel, and
+   * the one waiting to be sent.
+   */
   about(subject: string, channel: string): {readonly sent?: StoredNotification; readonly waiting?: StoredNotification} {
     const last = (condition: string): StoredNotification | undefined => {
       const sql = `select * from outbox where subject = ? and channel = ? and sent_at ${condition} order by rowid desc limit 1`

@@ -69,7 +69,7 @@ export interface ServiceStep extends Step {
 /** A finished attempt to back up a service. */
 export interface BackupAttempt {
   readonly service: string
-  /** When the attempt started, in ms since 1970. */
+  /** When the backup attempt started, in ms since 1970. */
   readonly time: number
   readonly isOk: boolean
 }
@@ -154,9 +154,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if a job run was made by this installation, and not by another one that shares the backup storage. A run
-   * counts as ours if this database has a record of it. Runs older than the database count too, because an earlier
-   * database may have been lost.
+   * True if this installation made the job run. Other installations may share the backup storage. A run counts as our
+   * own if it is in this database. So does a run that is older than the database, because an earlier database may have
+   * been lost.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -268,8 +268,8 @@ export class AutopilotState {
   }
 
   /**
-   * Counts the job runs of one kind, and numbers them from 0. Also returns, for each service, the numbers of the runs
-   * that included it.
+   * Returns how many times a kind of job has run, and which of those runs included each service. Runs are numbered from
+   * 0.
    */
   rounds(kind: RunKind): {readonly count: number; readonly of: ReadonlyMap<string, readonly number[]>} {
     const sql = `select service, dense_rank() over (order by run) - 1 as round
@@ -339,8 +339,10 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the services that may be down on purpose: they are being updated, rolled back, upgraded or restored in place.
-   * @param interruptible services that a backup may pause or stop
+   * Returns the services that may be down on purpose, because they are being updated, rolled back, upgraded or restored
+   * in place.
+   * @param interruptible services that a backup may pause or stop. These are also returned while they are being backed
+   * up.
    */
   updating(interruptible: readonly string[] = []): Set<string> {
     const rows = this.database.all(
@@ -444,7 +446,7 @@ export class AutopilotState {
     this.database.run('insert or replace into templates values (?, ?)', file, JSON.stringify(vmids))
   }
 
-  /** The record of the daemon that uses this state database. */
+  /** Gives access to the records about the daemon that uses this state database. */
   get daemons(): DaemonRecords {
     return new DaemonRecords(this.database, this.processId)
   }

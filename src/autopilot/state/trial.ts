@@ -60,7 +60,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Remove the simulated guests, but keep the records of guests that are marked as deleted. Those may have real backups
-  // from before the simulator was used.
+  // Delete the records of the simulator's guests. Keep the records of guests that no longer exist, because they may be
+  // real guests with backups from before the simulator was used.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

@@ -36,7 +36,7 @@ export function tooLateToRollBack(name: string, problem: string, {time}: Rollbac
   return failure(
     'rollback-failed',
     `${name} does not work after its update of ${new Date(time).toISOString()}, which was not undone: ${problem}`,
-    {hint: `To roll back, which loses all data stored since the update: homelab autopilot rollback ${name}`},
+    {hint: `To roll back (all data stored since the update will be lost): homelab autopilot rollback ${name}`},
   )
 }
 

@@ -40,8 +40,8 @@ export function findUpdates(
 }
 
 /**
- * Deletes the first-seen times of updates that were installed. An update script may describe its next update with the
- * same text, which must not inherit the old age.
+ * Forgets when the installed updates were first seen. An update script may report its next update with the same text,
+ * and that update would otherwise seem old enough to install.
  */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))

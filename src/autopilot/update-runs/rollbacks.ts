@@ -13,8 +13,8 @@ import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
   /**
-   * The progress of a rollback. `rolledBack` is recorded so that a resumed run does not roll back twice, which would
-   * delete newer data.
+   * The phase that a rollback has reached. It is recorded so that a resumed run does not roll back a second time, which
+   * would delete newer data.
    */
   readonly phase: 'rollBack' | 'rolledBack'
   readonly wayBack: RollbackPoint
@@ -35,15 +35,15 @@ export interface RestoredData {
 
 export interface RollbackOptions extends RunOptions {
   /**
-   * Asks whether to restore the pre-update backup when the old version does not work with the current data. Default: do
-   * not restore.
+   * Decides whether to restore the pre-update backup. Called if a rolled-back service does not work with its
+   * current data. If this callback is omitted, the backup is not restored.
    */
   readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
 }
 
 /**
- * Failure kinds that mean a rollback never got as far as starting the old version. They do not show that the data is at
- * fault, so the pre-update backup is not restored.
+ * Failure kinds that mean a rollback failed before it started the old version of the service. Such a failure says
+ * nothing about the service's data, so the pre-update backup is not restored.
  */
 const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'conflict',
@@ -96,7 +96,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok({backup, summary: restored.value})
-      : fail('check-failed', `the service still fails after its data from before the update was restored: ${problem}`, {
+      : fail('check-failed', `the service still fails after a restore of the pre-update backup: ${problem}`, {
           hint: restored.value,
         })
   }

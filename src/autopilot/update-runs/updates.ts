@@ -34,7 +34,10 @@ export interface UpdateResult {
   readonly run: string
   /** The installed updates; empty if there were none. */
   readonly updates: readonly AvailableUpdate[]
-  /** The snapshot or images from before the update. They are deleted after `updates.keep_snapshot`. */
+  /**
+   * The snapshot or Docker images to which the update can be rolled back. They are deleted after the time set in
+   * `updates.keep_snapshot`.
+   */
   readonly wayBack?: string
   /** ID of the backup that was made just before the update, and the run that made it. */
   readonly backup?: string
@@ -214,7 +217,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     }
   }
 
-  /** Rolls a failed update back, and returns the failure that describes the outcome. */
+  /** Rolls back a failed update, and returns an error that tells the user whether the rollback worked. */
   private async undo(
     run: string,
     service: ServiceSettings,
@@ -291,9 +294,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Collect warnings about skipped updates before installing, because some are no longer reported afterwards. With
-    // the `min_age` setting, the installation sees only the allowed versions, so nearly all warnings must be collected
-    // here.
+    // Collect the warnings about skipped updates now, because the installer does not repeat all of them. If the
+    // `min_age` setting is active, the installer sees only the allowed versions and repeats almost none.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
@@ -317,7 +319,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const steps = this.autopilot.state
       .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
       .filter((step) => step.run !== run)
-    // Find the last run that had updates to install, skipping runs that found none.
+    // Find the service's latest update or rollback that involved any updates. Skip runs that had nothing to install.
     const last = steps.find(({result}) => Array.isArray(result?.['updates']) && result['updates'].length > 0)
     if (last === undefined || versionsOf(last.result?.['updates'] as AvailableUpdate[]) !== versionsOf(updates))
       return false

@@ -19,8 +19,8 @@ export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRu
 }
 
 /**
- * Applies `min_age` for an installer that cannot install updates selectively: all updates wait until the newest is old
- * enough.
+ * Applies the minimum update age (`min_age`) for an installer that can only install all updates at once. They all wait
+ * until the newest one is old enough.
  */
 export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const {sightings, updates} = applyMinAgeToEach(found, rule)

@@ -25,8 +25,8 @@ for id in $ids; do
   done
 done`
 /**
- * Containers can share another container's namespaces, which forms a chain. This is the maximum length of such a chain.
- * Recreating the containers takes one round per link.
+ * The longest supported chain of containers in which each shares a namespace, such as the network, with the next.
+ * Recreating them takes one round per container in the chain.
  */
 const MAX_LINKS = 5
 
@@ -92,7 +92,8 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // Retry `compose up` if it failed, because the orphaned containers may have been the only cause.
+      // If `compose up` failed earlier, retry it now. The cause may have been the containers that were just recreated,
+      // which still referred to a deleted container.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -2,7 +2,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import type {AvailableUpdate} from '../settings/update.js'
 
-/** True if an update run would install this entry. That includes half-installed packages, which the run repairs. */
+/**
+ * True if the autopilot would install this update. Half-installed packages count too, because updating repairs them.
+ */
 export function isInstallable({state}: AvailableUpdate): boolean {
   return state === undefined || state === 'half-installed'
 }

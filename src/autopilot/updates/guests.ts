@@ -167,7 +167,7 @@ export class GuestUpdates extends Service implements Updater {
     return guest.isErr() ? err(guest.error) : work(guest.value)
   }
 
-  /** Runs a command in the guest, or through SSH if the settings name a host. */
+  /** Runs an update command inside the guest. If the update settings name a host, runs it there over SSH instead. */
   private async execute([command = '', ...args]: readonly string[]): Promise<Result<string, Failure>> {
     const {programs, update} = this.settings
     return update.host === undefined

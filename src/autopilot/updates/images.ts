@@ -66,20 +66,23 @@ export interface StackDefinition {
   readonly services: readonly ComposeService[]
 }
 
-/** Containers that are updated together, and the tool that creates them. */
+/**
+ * A group of Docker containers that are updated together, with the operations of the tool that creates them, such as
+ * Compose.
+ */
 export interface Stack {
   /** The hint to show if an image cannot be pulled. */
   readonly pullHint: string
   /**
-   * Returns the services whose containers are updated together. Before an update or rollback, fails with `conflict` if
-   * recreating the containers would lose data.
+   * Returns the definitions of the containers that are updated together. If called for an update or rollback, fails
+   * with `conflict` if recreating the containers would lose data.
    */
   read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
   /** Returns the existing containers, each with the name of its service. */
   containers(): Promise<Result<readonly Container[], Failure>>
   /**
    * Recreates the containers whose image has changed, and starts all containers.
-   * @param images the ID for each image name, which is already tagged with that name
+   * @param images maps each image name to its ID. The images are already tagged with these names.
    * @param areNewest true if pulling the images again would do no harm
    */
   start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
@@ -95,8 +98,8 @@ export class ImageUpdates implements Updater {
   /** The start time of each container at the previous health check, used to detect restarts. */
   #starts: string | undefined
   /**
-   * The Compose services that were running before the update. If a new version of one exits with 0, that is a failure,
-   * not a finished one-shot job.
+   * The Compose services that were running before the update. They must keep running afterwards, so even exit code 0
+   * counts as a failure.
    */
   #servers: readonly (string | undefined)[] = []
 
@@ -205,7 +208,7 @@ export class ImageUpdates implements Updater {
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
     if (kept.isErr()) return err(kept.error)
     if (kept.value.size === 0)
-      return err(failure('not-found', `the Docker images from before run ${run} no longer exist`))
+      return err(failure('not-found', `the Docker images that were in use before update run ${run} no longer exist`))
     const images = services.flatMap(({image, name}): [string, string][] => {
       const id = kept.value.get(this.#mark(name, run))
       return image === undefined || id === undefined ? [] : [[image, id]]
@@ -300,7 +303,7 @@ export class ImageUpdates implements Updater {
     return (await this.#discard(marks.flatMap((mark) => before.value.get(mark) ?? []))).map(() => after.value)
   }
 
-  /** Returns the Docker images that differ from those saved for rollback at the start of this update. */
+  /** Returns the Docker images that this update has changed, by comparing them with the images saved for rollback. */
   async #changes(project: StackDefinition, run: string): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)
@@ -317,7 +320,10 @@ export class ImageUpdates implements Updater {
     return this.#described([...changed.values()])
   }
 
-  /** Converts changed images to updates, described by version label or else by image ID. */
+  /**
+   * Describes each changed Docker image as an update. The version comes from the image's version label, or from its ID
+   * if it has no such label.
+   */
   async #described(changed: readonly ChangedImage[]): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const versions = await this.#versions(changed.flatMap(({newest, old}) => [newest, old]))
     return versions.map((known) => changed.map((image) => describeImage(image, known)))
@@ -379,8 +385,8 @@ export class ImageUpdates implements Updater {
 }
 
 /**
- * True if an update includes this Compose service. A service in a profile is included only while it runs, because `up`
- * would otherwise start it.
+ * True if an update should include this Compose service. A service in a Compose profile is included only if it is
+ * running, because `docker compose up` would otherwise start it.
  */
 export function isActive({isOptional, name}: ComposeService, containers: readonly Container[]): boolean {
   return !isOptional || containers.some(({service, status}) => service === name && status === 'running')

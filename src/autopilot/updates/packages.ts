@@ -24,8 +24,8 @@ export interface Packages {
 const PLAIN_WORD = /^\w[\w.+:~^-]*$/
 
 /**
- * Returns the name and version of each package that may be installed. For a half-installed package without an update,
- * that is its current version.
+ * Returns the name and target version of each package to install. A half-installed package that has no update keeps its
+ * current version.
  */
 function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string; readonly version: string}[] {
   return updates
@@ -34,8 +34,8 @@ function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string
 }
 
 /**
- * Restricts apt to the allowed versions with pins, so that apt itself keeps back packages that need any other version.
- * The first matching pin wins.
+ * Writes apt pins that allow only the given package versions. apt then keeps back any package that depends on another
+ * version. The first matching pin wins.
  */
 function aptLimit(allowed: readonly AvailableUpdate[]): string {
   const words = versionsOf(allowed).flatMap(({name, version}) => [name, version, '990'])

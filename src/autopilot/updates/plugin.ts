@@ -17,7 +17,8 @@ export function pluginInstaller(plugin: Plugin, service: string, programs: Progr
       again
         ? fail('task-failed', `plugin ${plugin.name} was interrupted`)
         : (await run('update')).map(({warnings = []}) => ({warnings})),
-    // A plugin update needs no readiness probe, because the service's health checks run next.
+    // After a plugin has updated a service, there is no need to wait for it here, because the service's health checks
+    // run next.
     probe: async () => ok(undefined),
   }
 }

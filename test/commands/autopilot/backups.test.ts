@@ -480,7 +480,9 @@ describe('autopilot', () => {
     expect((await run('backup', 'run')).exitCode).to.equal(0)
     await proxmox('vm', 'delete', 'notes', '--yes')
     await proxmox('vm', 'clone', '9001', 'game', '--vmid', '150', '--full')
-    expect((await run('backup', 'run')).result.results[0].error?.message).to.contain('VMID 150 of wiki was notes')
+    expect((await run('backup', 'run')).result.results[0].error?.message).to.contain(
+      'VMID 150 of wiki used to belong to notes',
+    )
   })
 
   it('warns before the first backup if it would stay on the node of its guest', async () => {

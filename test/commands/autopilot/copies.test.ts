@@ -158,7 +158,9 @@ describe('copies at other destinations', () => {
       expect((await run('status')).exitCode).to.equal(0)
 
       addVault('full', false, 'root@pam')
-      expect((await left()).problem).to.equal('the login of storage full gives access to the server of vault')
+      expect((await left()).problem).to.equal(
+        'the login for the storage full also gives access to the server that hosts vault',
+      )
       cluster.simulator.world.store.of('storages').delete('full')
       configure(
         {storage: 'nas', export_cluster: false, copies: [{...VAULT, place: undefined}]},

@@ -50,7 +50,7 @@ const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: st
   'dies after a complete archive': ['pack config disk >"$pipe"; kill -9 $$', 'was stopped'],
   'answers while its child still holds the pipe': [
     '{ pack -b1 config | head -c -1024; sleep 600; } >"$pipe" & ok',
-    'exited while a process that it had started was still running',
+    'exited while one of its child processes was still running',
   ],
   'hides a child that holds the pipe': ['sleep 600 >"$pipe" 2>&1 & ok', 'nothing was written to the pipe'],
 }
@@ -182,7 +182,7 @@ describe('a hypervisor plugin', () => {
     fault('export', `pack config disk >../all; ${slowly} >"$pipe"; ok`)
     await succeed('backup', 'run')
     fault('export', 'head -c 9999 ../all >"$pipe"; sleep 600')
-    expect(await failure('backup', 'run')).to.equal('plugin xen: transferred no data for 5s')
+    expect(await failure('backup', 'run')).to.equal('plugin xen: the program transferred no data for 5s')
   })
 
   it('Ctrl-C during an export kills the plugin, and then asks it to clean up', async () => {

@@ -207,7 +207,7 @@ describe('backups of ESXi VMs', () => {
   it('a snapshot that stays is reported, and no second one is added', async () => {
     const vm = await lab.host.create('web')
     lab.proxy.sdk.conditions.keepsSnapshots = true
-    expect((await lab.backUp()).warnings[0]).to.contain('reports success, but still lists it')
+    expect((await lab.backUp()).warnings[0]).to.contain('reports success, but still lists the snapshot')
     await lab.run('backup run web', 7)
     expect(vm.snapshots).to.have.length(1)
     lab.proxy.sdk.conditions = {needsConsolidation: true}
@@ -219,7 +219,7 @@ describe('backups of ESXi VMs', () => {
     const vm = await lab.host.create('web')
     const name = 'homelab-backup-0123abcd-20260101-033000-k3v9'
     await lab.host.snapshot(vm, name)
-    expect((await lab.backUp()).warnings[0]).to.contain(`${name} of another backup`)
+    expect((await lab.backUp()).warnings[0]).to.contain(`${name}, which another backup run created`)
     expect(await lab.host.snapshotNames(vm)).to.deep.equal([name])
   })
 

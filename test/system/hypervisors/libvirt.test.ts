@@ -222,7 +222,7 @@ describeAsRoot('libvirt', () => {
       expect(fs.readdirSync(folder)).to.deep.equal(['disk.img'])
       await backUpWithoutFindings()
 
-      expect((await failed(lab.restore(layered))).message).to.contain('it is running')
+      expect((await failed(lab.restore(layered))).message).to.contain('the VM is running')
       host.virsh('destroy', name)
       await succeeded(lab.restore(layered))
       expect(host.read(name)).to.equal('third')

@@ -37,9 +37,9 @@ describe('the search for other logins to an immutable destination', () => {
   })
 
   it('finds an SSH login or another destination on the same server or in the same bucket', async () => {
-    expect(await bypassOf(NAS, {sshHost: 'root@NAS'})).to.contain('SSH login of db')
-    expect(await bypassOf(NAS, {other: 'sftp:backup@nas.lan:/srv'})).to.contain('login of other')
-    expect(await bypassOf(CLOUD, {other: 's3:s3.example.org/lab/second'})).to.contain('login of other')
+    expect(await bypassOf(NAS, {sshHost: 'root@NAS'})).to.contain('SSH login for the service db')
+    expect(await bypassOf(NAS, {other: 'sftp:backup@nas.lan:/srv'})).to.contain('login for the destination other')
+    expect(await bypassOf(CLOUD, {other: 's3:s3.example.org/lab/second'})).to.contain('login for the destination other')
   })
 
   it('finds a server that runs on a node or in a guest', async () => {

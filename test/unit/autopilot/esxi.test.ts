@@ -171,8 +171,8 @@ describe('the ESXi hosts of a config file', () => {
     expect(esxiProblems(hosts, services).map(({message}) => message)).to.deep.equal([
       'there are two ESXi hosts named esx1',
       'the ESXi host esx1 has no password',
-      'esxi_host of web is missing',
-      'esxi_host of db is esx3, which is not in esxi_hosts',
+      'the esxi_host setting of web is missing',
+      'the esxi_host setting of db is esx3, which is not in esxi_hosts',
     ])
   })
 })

@@ -54,7 +54,7 @@ describe('the autopilot config file', () => {
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
-      '1:10 global.backup: is also set at the top level of the config file (keep only one of the two keys)',
+      '1:10 global.backup: this key is also set at the top level of the config file (keep only one of the two keys)',
     ])
   })
 
@@ -63,8 +63,8 @@ describe('the autopilot config file', () => {
     expect((await backupOf('root: /a, repository: /b')).backup.backend).to.equal('restic')
     const keys = 'root: /a, backend: files, repository: /b, repository_password_env: X, retention_days: 3'
     expect((await backupOf(`${keys}, retention: {keep_last: 1}`)).warnings).to.deep.equal([
-      'backup.repository has no effect: it requires backend: restic',
-      'backup.repository_password_env has no effect: it requires backend: restic',
+      'backup.repository has no effect: this key applies only to the restic backend',
+      'backup.repository_password_env has no effect: this key applies only to the restic backend',
       'backup.retention_days has no effect: backup.retention overrides it',
     ])
   })
@@ -146,7 +146,7 @@ describe('the autopilot config file', () => {
 
   it('names the wrong key in both forms of hypervisor', async () => {
     expect(await problems('hypervisor: {context: lab}\nhypervisor_host: pve1')).to.deep.equal([
-      '2:1 hypervisor_host: cannot be used with hypervisor.context (keep only one of the two keys)',
+      '2:1 hypervisor_host: this key cannot be combined with hypervisor.context (keep only one of the two keys)',
     ])
     expect(await problems('hypervisor: {host: [a], hots: b}')).to.deep.equal([
       '1:14 hypervisor.host: is not a string (write a string)',
@@ -169,8 +169,8 @@ services:
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',
       '3:18 notifications[0].ur: is not a known key (did you mean url?)',
-      '4:71 notifications[1].smtp_password_file: is a second source for the secret smtp_password (keep only one source for the secret)',
-      '6:25 services[0].backup_paths: cannot be used with type: vm (to back up files, add a second service of type generic)',
+      '4:71 notifications[1].smtp_password_file: the secret smtp_password has more than one source (keep only one source for the secret)',
+      '6:25 services[0].backup_paths: this key does not apply to vm services (to back up files, add a second service of type generic)',
       '7:5 services[1].backup_paths: is missing (list the folders to back up)',
     ])
   })
@@ -186,7 +186,7 @@ services:
       '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker, unraid or plugin)',
       '3:67 services[0].health_checks[1].url: is not valid (use e.g. https://cloud.lan)',
       '3:84 services[0].health_checks[2].command: is missing (add a command that exits with 0 when the service is healthy)',
-      '4:69 services[1].health_checks[0].script: cannot be used with command (keep either "command" or "script")',
+      '4:69 services[1].health_checks[0].script: this key cannot be combined with the command key (keep either "command" or "script")',
     ])
     const services = 'services: [{name: a, type: vm, depends_on: b}, {name: b, type: vm, depends_on: [a, c]}]'
     const {details} = (await load(services))._unsafeUnwrapErr()
@@ -205,7 +205,7 @@ services:
       - restore: [one, two, none]`
     const services = {'one.yaml': 'name: one\ntype: vm', 'two.yaml': 'name: two\ntype: vm\nbackup: false'}
     const found = [
-      '4:5 drills[1].name: is already used by another drill (rename one of the drills)',
+      '4:5 drills[1].name: another drill already has this name (rename one of the drills)',
       ...['two', 'none'].map(
         (name) =>
           `7:9 drills[1].steps[1]: ${name} is not a service with backups enabled (correct the service name, or enable backups for the service)`,
@@ -231,7 +231,7 @@ services:
   - {name: b, type: vm, vmid: 200}
   - {name: c, type: vm, vmid: 200, ${update}}`
     expect(await problems(text)).to.deep.equal([
-      '4:36 services[2].update: conflicts with the service a, which also updates VMID 200 (remove "update" from one of the two services)',
+      '4:36 services[2].update: the service a already updates VMID 200 (remove "update" from one of the two services)',
     ])
   })
 
@@ -241,10 +241,10 @@ services:
   - {name: b, type: vm, compose: /srv/b, pre: 'true', update: {strategy: compose}}`
     expect(await problems(text)).to.deep.equal([
       '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
-      '2:29 services[0].backup_paths: cannot be used with type: docker (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
-      '3:25 services[1].compose: cannot be used with type: vm (remove it, or use type: docker)',
-      '3:42 services[1].pre: cannot be used with type: vm (to back up files, add a second service of type generic)',
-      '3:64 services[1].update.strategy: the strategy compose needs a Compose project (use type: docker with the folder of the Compose project)',
+      '2:29 services[0].backup_paths: this key does not apply to docker services (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
+      '3:25 services[1].compose: this key does not apply to vm services (remove the key, or use type: docker)',
+      '3:42 services[1].pre: this key does not apply to vm services (to back up files, add a second service of type generic)',
+      '3:64 services[1].update.strategy: the compose strategy needs a Compose project (use type: docker with the folder of the Compose project)',
     ])
     const {monitoring, services} = (
       await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]')
@@ -257,8 +257,8 @@ services:
   it('rejects the settings of Compose projects for a container from docker run', async () => {
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
-      '1:50 services[0].project: cannot be used with container (keep only one of the two keys)',
-      '1:71 services[0].update.strategy: the strategy compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
+      '1:50 services[0].project: this key cannot be combined with the container key (keep only one of the two keys)',
+      '1:71 services[0].update.strategy: the compose strategy cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })
 
@@ -280,7 +280,7 @@ services:
     )
     expect(checked).to.deep.equal([['caddy'], [], ['compose'], ['web']])
     expect(await problems('services: [{name: a, type: caddy, vmid: 100}]')).to.deep.equal([
-      '1:35 services[0].vmid: cannot be used with type: caddy (remove it, or use type: vm or type: lxc)',
+      '1:35 services[0].vmid: this key does not apply to caddy services (remove the key, or use type: vm or type: lxc)',
     ])
   })
 
@@ -309,8 +309,8 @@ services:
   - {name: c, type: plugin, plugin: ../c}`
     expect(await problems(wrong)).to.deep.equal([
       '2:5 services[0].plugin: is missing (add the name of a program in plugins.d)',
-      '2:29 services[0].backup_paths: cannot be used with type: plugin (pass the setting to the plugin under "options")',
-      '3:25 services[1].options: cannot be used with type: vm (remove it, or use type: plugin or type: plugin-guest)',
+      '2:29 services[0].backup_paths: this key does not apply to plugin services (pass the setting to the plugin under "options")',
+      '3:25 services[1].options: this key does not apply to vm services (remove the key, or use type: plugin or type: plugin-guest)',
       '3:38 services[1].update.plugin: is missing (add the name of a program in plugins.d)',
       '3:82 services[1].health_checks[0].plugin: is missing (add the name of a program in plugins.d)',
       '4:29 services[2].plugin: is not valid (use the name of a program in plugins.d, without its folder)',
@@ -343,9 +343,9 @@ services:
   - {name: nas, type: libvirt, exclude: [a], update: {strategy: apt}}
   - {name: wiki, type: generic, backup: false, domain: nas}`),
     ).to.deep.equal([
-      '2:32 services[0].exclude: cannot be used with type: libvirt (to back up files, add a second service of type generic)',
+      '2:32 services[0].exclude: this key does not apply to libvirt services (to back up files, add a second service of type generic)',
       '2:46 services[0].update.host: is missing (add the SSH address of the VM, e.g. root@nas)',
-      '3:48 services[1].domain: cannot be used with type: generic (remove it, or use type: libvirt)',
+      '3:48 services[1].domain: this key does not apply to generic services (remove the key, or use type: libvirt)',
     ])
   })
 

@@ -278,10 +278,10 @@ describe('capturing a guest', () => {
       {name: 'scsi0'},
       {
         name: 'scsi1',
-        leftOut: 'its backup option is off',
+        leftOut: 'the backup option is off for this disk',
         remedy: 'homelab proxmox vm config set 101 scsi1=nas:vm-1-disk-1,size=32G,backup=1',
       },
-      {name: 'virtiofs0', leftOut: 'it is a folder of the node; back it up as a service of type generic'},
+      {name: 'virtiofs0', leftOut: 'this mount is a folder on the node; back it up as a service of type generic'},
     ])
   })
 

@@ -116,8 +116,16 @@ describe('a new libvirt VM from a backup', () => {
         'shares an image with another disk, but describes it differently',
       ],
       [domain('', '<os><nvram format="qcow2">/a</nvram></os>'), {'/a': qcow2({features: 4})}, 'external data file'],
-      [domain('', '<os><loader>/usr/share/../../etc/shadow</loader></os>'), {}, 'its loader is not firmware'],
-      [domain('', '<os><nvram template="/etc/shadow"/></os>'), {}, 'its nvram is not firmware'],
+      [
+        domain('', '<os><loader>/usr/share/../../etc/shadow</loader></os>'),
+        {},
+        'loader setting refers to firmware that is not installed',
+      ],
+      [
+        domain('', '<os><nvram template="/etc/shadow"/></os>'),
+        {},
+        'nvram setting refers to firmware that is not installed',
+      ],
       [`<!DOCTYPE domain [<!ENTITY a "b">]>${domain('')}`, {}, 'DOCTYPE'],
       ['<domain type="lxc"/>', {}, 'type lxc'],
       ['<domain>', {}, 'is invalid'],

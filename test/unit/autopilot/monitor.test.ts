@@ -191,10 +191,10 @@ describe('monitoring', () => {
     expect(lab.reported.splice(0)).to.deep.equal(['node pve2 node_down: pve2 is offline\nAffected: storage nas'])
     lab.set(() => ({unavailable: [nas, {...nas, storage: 'later'}]}))
     await lab.check(db)
-    expect(lab.reported.splice(0)).to.deep.equal(['storage later service_down: not available on pve1'])
+    expect(lab.reported.splice(0)).to.deep.equal(['storage later service_down: the storage is not available on pve1'])
     pve2('online')
     await lab.check(db)
-    expect(lab.reported).to.include('storage nas service_down: not available on pve1')
+    expect(lab.reported).to.include('storage nas service_down: the storage is not available on pve1')
   })
 
   it('blames the node for guests that have lost their names with it', async () => {
@@ -266,7 +266,7 @@ describe('monitoring', () => {
     await lab.check(service('db', {guest: {type: 'vm'}}))
     expect(lab.reported).to.deep.equal([
       'storage full on pve1 disk_space_warning: 95% full, 5 GiB of 100 GiB free',
-      'storage nas disk_space_warning: will be full in 7 days',
+      'storage nas disk_space_warning: the storage will be full in 7 days',
     ])
   })
 
@@ -287,7 +287,7 @@ describe('monitoring', () => {
     expect(lab.reported).to.deep.equal([
       'capacity of pve1 disk_space_warning: memory 99% full',
       'capacity of pve2 disk_space_warning: memory 99% full',
-      'storage nas service_down: not available on pve1, pve2',
+      'storage nas service_down: the storage is not available on pve1, pve2',
     ])
   })
 

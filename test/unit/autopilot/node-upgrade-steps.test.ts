@@ -131,7 +131,9 @@ describe('node upgrade steps', () => {
     node.tasks = ['vzdump 100']
     const busy = await upgrade()
     expect(busy).to.include({kind: 'refused'})
-    expect(busy).to.have.property('message').that.contains('timed out after 4h waiting for tasks on pve1: vzdump 100')
+    expect(busy)
+      .to.have.property('message')
+      .that.contains('timed out after 4h waiting for these tasks on pve1 to finish: vzdump 100')
     expect(busy)
       .to.have.property('hint')
       .that.matches(/^Nothing was changed on the node. To continue: /)

@@ -44,12 +44,16 @@ describe('the next step of a node upgrade', () => {
     const wait = (view: Partial<NodeView>) => next('restart', {system: restarted, ...view})
     expect(wait({cluster: ok(clusterOf(3, {members}))})).to.equal('pve1 to join the cluster')
     expect(wait({cluster: ok(clusterOf(3, {quorate: false}))})).to.equal('the cluster to have quorum')
-    expect(wait({activity: {...activity, activeStorages: ['local']}})).to.equal('storages of pve1: nas')
+    expect(wait({activity: {...activity, activeStorages: ['local']}})).to.equal(
+      'these storages on pve1 to become active: nas',
+    )
   })
 
   it('a node that is up to date or has guests again has no next step', () => {
     expect(next('check', {system: restarted})).to.equal('finish')
-    expect(next('check', {activity: {...activity, tasks: ['vzdump 100']}})).to.equal('tasks on pve1: vzdump 100')
+    expect(next('check', {activity: {...activity, tasks: ['vzdump 100']}})).to.equal(
+      'these tasks on pve1 to finish: vzdump 100',
+    )
     expect(next('install', {activity: {...activity, guests: ['db']}})).to.contain('guests were started on pve1')
   })
 })

@@ -12,29 +12,29 @@ const REQUEST: PluginRequest = {action: 'check', service: {name: 'db'}}
 const MISTAKES: Readonly<Record<string, readonly [script: string, message: string]>> = {
   'says why it fails': ['echo "no space left" >&2; exit 3', 'no space left'],
   'says it in JSON': [`echo '{"error": "3 jobs wait"}'`, '3 jobs wait'],
-  'fails without a word': ['exit 3', 'failed with exit code 3'],
-  'is killed': ['kill -9 $$', 'was stopped'],
-  'hangs, with all that it has started': ['sleep 600 & echo $! >"$0.child"; wait', 'did not end within 1s'],
+  'fails without a word': ['exit 3', 'the program failed with exit code 3'],
+  'is killed': ['kill -9 $$', 'the program was stopped'],
+  'hangs, with all that it has started': ['sleep 600 & echo $! >"$0.child"; wait', 'the program did not end within 1s'],
   'hangs, with what has left its session and its parent': [
     `setsid sh -c 'sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0.child"' "$0" & sleep 600`,
-    'did not end within 1s',
+    'the program did not end within 1s',
   ],
-  'prints nothing': ['true', 'printed nothing instead of JSON, e.g. {}'],
-  'prints no JSON': ['echo done', 'did not print one JSON document'],
-  'prints two documents': ['echo "{}{}"', 'did not print one JSON document'],
+  'prints nothing': ['true', 'the program printed nothing instead of JSON, e.g. {}'],
+  'prints no JSON': ['echo done', 'the output is not a single JSON document'],
+  'prints two documents': ['echo "{}{}"', 'the output is not a single JSON document'],
   'prints a list': [
     'echo "[]"',
-    'printed an invalid response (valid keys: error, services, guests, warnings, updates)',
+    'the program printed an invalid response (valid keys: error, services, guests, warnings, updates)',
   ],
   'prints an unknown key': [
     `echo '{"ok": false}'`,
-    'printed an invalid response: check "ok" (valid keys: error, services, guests, warnings, updates)',
+    'the program printed an invalid response: check "ok" (valid keys: error, services, guests, warnings, updates)',
   ],
-  'prints without end': ['yes', 'printed more than 1 MiB'],
-  'complains without end': ['yes >&2', 'printed more than 1 MiB'],
+  'prints without end': ['yes', 'the program printed more than 1 MiB'],
+  'complains without end': ['yes >&2', 'the program printed more than 1 MiB'],
   'needs a program that is not installed': [
     '#!/no/such/program',
-    'cannot be started: the interpreter in its #! line is not installed',
+    'the program cannot be started: the interpreter in its #! line is not installed',
   ],
 }
 

@@ -109,10 +109,10 @@ describe('isolation of restored containers', () => {
     }
     expect(breach({CapAdd: ['CAP_CHOWN']}, [{Type: 'bind', Source: '/restored/data'}])).to.equal(undefined)
     expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal(
-      'web would mount /run/docker.sock from outside the test',
+      'web would mount /run/docker.sock from outside the restore test',
     )
     expect(breach({}, [{Type: 'volume', Name: 'photos', Source: '/photos'}])).to.equal(
-      'web would mount /photos from outside the test',
+      'web would mount /photos from outside the restore test',
     )
     const hostile = {
       CapAdd: ['SYS_ADMIN'],

@@ -129,8 +129,8 @@ describe('test guests', () => {
     }
     expect(await look('running', {agent: '1'})).to.deep.equal({failedUnits: ['a.service failed']})
     expect(await look('stopped', {agent: 'enabled=1'})).to.deep.equal({failedUnits: [], shell: 'unknown'})
-    expect((await look('stopped', {})).silent).to.equal('its guest agent is off')
-    expect((await look('running', {agent: '0'})).silent).to.equal('its guest agent is off')
+    expect((await look('stopped', {})).silent).to.equal("the VM's guest agent is disabled")
+    expect((await look('running', {agent: '0'})).silent).to.equal("the VM's guest agent is disabled")
     expect((await look('running', {agent: '1'}, 'agent-not-answering')).silent).to.contain('does not answer')
   })
 

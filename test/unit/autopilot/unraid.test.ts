@@ -232,7 +232,7 @@ describe('the templates of Unraid', () => {
     const service = {name: 'web', type: 'docker', update: {strategy: 'unraid'}}
     expect(checkService({...service, container: 'web'})).to.deep.equal([])
     expect(checkService({...service, compose: '/srv/web'})[0]?.message).to.equal(
-      'the strategy unraid needs a Docker container',
+      'the unraid strategy needs a Docker container',
     )
   })
 })

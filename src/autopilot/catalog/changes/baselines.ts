@@ -31,15 +31,15 @@ export interface BaselineHistory {
    */
   readonly baselines: readonly Hold[]
   /**
-   * For each backup that is kept to detect gradual file loss: how many of its files have been lost since, and when that
-   * number last grew.
+   * Tracks gradual file loss. For each older backup that is kept for comparison, it records how many files have been
+   * lost since, and when that number last grew.
    */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
   /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
   readonly edited?: readonly string[]
   /**
-   * The number of distinct files that were overwritten, summed over consecutive backups. It resets when a backup has no
-   * overwritten files.
+   * The number of distinct files that were overwritten over a series of consecutive backups. A backup without
+   * overwritten files resets the count.
    */
   readonly editStreak?: number
 }
@@ -49,8 +49,8 @@ interface BaselineInput {
   readonly now: number
   readonly previous: Hold | undefined
   /**
-   * Comparisons of the new backup with earlier backups, by the run ID of the earlier one. Lost files that are ignored,
-   * routinely deleted or already reported are left out.
+   * The unexplained differences between the new backup and each earlier backup, by its run ID. They exclude lost files
+   * that are ignored, routinely deleted or already reported.
    */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
@@ -74,8 +74,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Gradual file loss is measured against older backups that are kept for comparison. Ignore those that are more than
-  // halfway to expiry, because they may be gone before a new loss is large enough for an alert.
+  // Older backups are kept for a limited time, as references for detecting gradual file loss. Do not rely on one that
+  // is past half of that time. It may expire before a new loss grows large enough for an alert.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -97,8 +97,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Tracks the data lost since an older backup that is kept for comparison. Returns undefined once that backup can be
- * released: the data is back, the loss has stopped growing, or the backup is too old.
+ * Updates how much data has been lost since an older reference backup. Returns undefined once that backup is no longer
+ * needed: the data is back, the loss has stopped growing, or the backup is too old.
  * @param measured the files or bytes that are lost now; undefined if the backups could not be compared
  */
 export function continuedBaseline(

@@ -5,7 +5,9 @@ import type {RowSelection} from './selection.js'
 
 /** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
 const TRUNCATED_SHARE = 0.25
-/** Files below this size, such as lock and state files, count as truncated only if they become empty. */
+/**
+ * A file below this size counts as truncated only if it becomes empty, because small lock and state files often shrink.
+ */
 const MIN_TRUNCATED_BYTES = 1024
 /**
  * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their size may change arbitrarily.
@@ -28,7 +30,7 @@ export interface Loss {
 export interface Comparison {
   readonly earlier: IndexedBackup
   readonly losses: RowSelection<Loss>
-  /** Files with a new path or new contents. */
+  /** The files that were added or changed since the earlier backup. */
   readonly arrivals: RowSelection<FileEntry>
 }
 
@@ -41,15 +43,17 @@ export function isGone({kind}: Loss): boolean {
   return kind === 'deleted' || kind === 'truncated'
 }
 
-/** True if `backup` has this version of the file. */
+/** True if the backup contains this file with the same contents. */
 export function contains(backup: IndexedBackup, file: FileEntry): boolean {
   const other = backup.files.get(file.path)
   return other !== undefined && isSame(file, other)
 }
 
 /**
- * Lists the files of `earlier` whose contents are not in `current`. A moved file is not lost.
- * @param modified the paths with changed contents, for lists without checksums; by default, size and modification time decide
+ * Compares two backups, and lists the files whose contents are only in the earlier one. A moved file does not count as
+ * lost.
+ * @param modified the paths with changed contents, for lists without checksums; by default, size and modification time
+ * decide
  */
 export function compare(
   earlier: IndexedBackup,
@@ -113,7 +117,10 @@ function withoutMoved(
   })
 }
 
-/** Returns a Bloom filter for the keys of these files. About one in eight other keys is a false positive. */
+/**
+ * Returns a Bloom filter that tests whether a key belongs to one of these files. It wrongly accepts about one in eight
+ * unknown keys.
+ */
 function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
   function slotOf(key: string): number {
@@ -143,8 +150,8 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   // being written during the earlier backup, because it may have changed twice within one second. Clock skew can hide
   // this exception, which causes at most one false notice.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
-  // The backup of an SQLite database includes its write-ahead log, so its contents can change while the main file keeps
-  // its time.
+  // The backup of an SQLite database includes the changes in its write-ahead log. So its contents can change although
+  // the database file's modification time stays the same.
   return wasInUse || current.files.has(`${before.path}-wal`) ? 'overwritten' : 'corrupted'
 }
 

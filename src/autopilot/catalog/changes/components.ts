@@ -13,13 +13,13 @@ export interface ComponentContext {
   readonly previous: Receipt | undefined
   readonly findings: readonly Finding[]
   /**
-   * The comparison with the previous backup, without files that are expected to come and go. Absent if either backup
-   * has no file list.
+   * The differences between the new backup and the previous one, ignoring files that are expected to come and go.
+   * Absent if either backup has no file list.
    */
   readonly latest: Comparison | undefined
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
   readonly isVolatile: (path: string) => boolean
-  /** True if the user has removed the path from the config file. */
+  /** True if the user has removed this path from the service's `backup_paths` setting. */
   readonly wasRemoved: (path: string) => boolean
 }
 
@@ -80,8 +80,8 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // A folder that became empty may be an unmounted disk, and a few new files do not prove that it is mounted again. So
-  // compare with the last backup that had the original files.
+  // An empty folder may mean that its disk is not mounted. A few new files in it do not prove that the disk is back. So
+  // compare the folder with the last backup from before it became empty.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }

@@ -57,8 +57,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // One backup may not contain all the lost files, for example if they disappeared gradually. Keep other backups
-      // from deletion too, if they are needed to restore the rest.
+      // Files that disappeared gradually may be spread over several old backups. Protect each backup that is needed to
+      // restore them from deletion.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -99,7 +99,7 @@ export function withCorruption(
     kind: 'files-corrupted',
     subject: subjectSince(tree, previous),
     severity: 'notice',
-    message: `${files} changed without a new size or modification time. The disk may be failing`,
+    message: `${files} changed, but the size and modification time did not. The disk may be failing`,
     nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(service, previous)}`,
     holds: [holdOf(previous)],
   })
@@ -111,8 +111,8 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const {earlier} = comparison
   const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
   const all = earlier.files.filter(isJudged)
-  // Do not count files whose loss is routine or already reported. Including them in the total would make the share of
-  // unexpectedly lost files look smaller.
+  // When computing the percentage of lost files, leave out files whose loss is routine or already reported. They would
+  // inflate the total, and make the percentage look smaller.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, criticalFileLosses(unexplained, all, context.roots)))
@@ -150,8 +150,8 @@ function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolea
 }
 
 /**
- * Adds a problem to the list of open problems. If its directory has already been reported, the two problems are merged,
- * and the backups of both are kept from deletion.
+ * Adds a data loss problem to the list of open problems. If one is already open for the same directory, the two are
+ * merged, and the backups that either one needs stay protected from deletion.
  */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
@@ -168,8 +168,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Recounts the files in a report of lost files. The count comes from the kept backup that contains the most lost files.
- * That backup is moved to the front of the report's list.
+ * Updates the file count in a data loss report. Of the backups kept for that report, the one with the most lost files
+ * supplies the count, and is listed first.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

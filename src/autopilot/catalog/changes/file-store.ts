@@ -13,7 +13,7 @@ const ROW_BYTES = 40
 const CHECKSUM_BYTES = 16
 const PAGE_ROWS = 1024
 
-/** The only file types that a comparison distinguishes. */
+/** The file types that are distinguished when two backups are compared. Any other type counts as `other`. */
 const TYPES = ['other', 'file', 'link', 'directory', 'symlink']
 
 interface Page {
@@ -28,7 +28,7 @@ interface Page {
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** For each path ID, the row that stores the newest version of that file's entry. */
+  /** Maps the ID of each file path to the row with that file's most recently added metadata. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -38,7 +38,10 @@ export class FileStore {
     return this.#paths.length
   }
 
-  /** Stores a file entry and returns its row number. The checksum is shortened, and the link target is dropped. */
+  /**
+   * Stores the metadata of one file, and returns its row number. To save memory, the checksum is shortened and the link
+   * target is dropped.
+   */
   add({modifiedAt, path, sha256, sizeBytes, type}: FileEntry): number {
     const id = this.#addPath(path)
     const row = this.rowCount

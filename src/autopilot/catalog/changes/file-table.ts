@@ -13,7 +13,8 @@ export class FileTable implements Iterable<FileEntry> {
   #fileRows: Int32Array
   #fileCount = 0
   /**
-   * Maps a path ID to the file's position in `#fileRows`, counted from 1. Zero means that the table has no such file.
+   * Index for looking up a file by the ID of its path. Each value is a position in `#fileRows`, counted from 1. Zero
+   * means that the file is not in this table.
    */
   #positions: Int32Array
 
@@ -93,7 +94,9 @@ export class FileTable implements Iterable<FileEntry> {
   }
 }
 
-/** Sets an array element and returns the array, or a larger copy of it if the index is out of range. */
+/**
+ * Sets an array element, and returns the array. If the array is too short, a larger copy is used and returned instead.
+ */
 function withValue(numbers: Int32Array, index: number, value: number): Int32Array {
   const target = index < numbers.length ? numbers : new Int32Array(Math.ceil(index * 1.5) + 16)
   if (target !== numbers) target.set(numbers)

@@ -16,8 +16,8 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * ID of the last backup run that was counted in the statistics of routinely deleted files. Prevents counting a run
-   * twice if it is compared again.
+   * The autopilot learns from each backup which files are deleted routinely. This is the run ID of the last backup that
+   * it learned from, so that no backup is counted twice.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
@@ -45,10 +45,7 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly components: readonly Component[]
   readonly history: FileHistory
   readonly findings: readonly Finding[]
-  /**
-   * The problems already reported about entire disks, volumes or paths. The files in them are not reported again as
-   * lost.
-   */
+  /** The alerts about entire disks, volumes or paths. Their files get no separate alert about lost files. */
   readonly componentFindings: readonly FindingDraft[]
 }
 
@@ -65,7 +62,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
   const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
   const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchangedDraft(finding))
 
-  // A restore overwrites the damaged versions of files. Do not report that as a new loss.
+  // When the user restores lost files, their damaged versions are overwritten. Do not report that as a new data loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
   const restoredPaths = new Set<string>()
   for (const files of restored) for (const {path} of files) restoredPaths.add(path)
@@ -176,8 +173,8 @@ function referenceBackups({previous, history, findings, componentFindings}: File
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Acknowledging a `component-problem` (a fault in one disk, path or database) must not also silence lost files. Such
-  // a problem can last for a long time, and file loss would go unreported throughout.
+  // Keep reporting lost files on a disk, path or database even if the user has acknowledged another fault in it. Such a
+  // fault can last for a long time, and would hide any file loss until it is fixed.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -201,8 +198,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, a file with the right size and modification time may still have the wrong contents. So count
-  // lost files as restored only if their size or time has changed since the previous backup.
+  // Without checksums, a file that seems to be restored may still have the wrong contents. So close the alert about
+  // lost files only if their size or modification time has changed since the previous backup.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

@@ -76,8 +76,8 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // Normally the last large backup is kept from deletion when the size drops. Skip that if a drop was already reported,
-  // because that report keeps a backup too.
+  // When a guest backup shrinks slightly, an earlier, larger backup is kept for comparison. Skip that if an alert about
+  // the size is already open, because that alert keeps a backup too.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
     // Track the largest loss so far, so that a fluctuating backup size is not mistaken for a growing loss.

@@ -20,7 +20,7 @@ export function isWithinAny(path: string, trees: readonly string[]): boolean {
   return trees.some((tree) => isWithin(path, tree))
 }
 
-/** Returns the deepest path that contains all of `paths`. */
+/** Returns the longest common ancestor of the given file paths. */
 export function commonTree(paths: readonly string[]): string {
   let tree = paths[0] ?? '/'
   for (const path of paths) {
@@ -29,7 +29,10 @@ export function commonTree(paths: readonly string[]): string {
   return tree
 }
 
-/** Replaces counters, dates and hashes, so that `cameras/2026-01-31` and `cameras/2026-02-01` become equal. */
+/**
+ * Replaces the counters, dates and hashes in a path with `#`, so that `cameras/2026-01-31` and `cameras/2026-02-01`
+ * become equal.
+ */
 export function withoutNumbers(path: string): string {
   return path
     .split('/')

@@ -6,13 +6,13 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * Threshold for recognizing caches and similar folders, where deletions are routine. The total number of deleted files
- * must reach this multiple of the most files that the group ever had.
+ * A group of files counts as a cache, where deletions are routine, once enough of them have been deleted. The total
+ * number of deletions must reach the group's peak file count times this factor.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
- * Even where files are routinely deleted, one night's deletions count as unusual if they exceed the previous nightly
- * maximum by this factor.
+ * Even in folders where deletions are routine, a spike counts as unusual. A spike is a night with more deletions than
+ * this multiple of the previous record.
  */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
@@ -26,21 +26,21 @@ const MAX_GROUPS = 1000
 export interface Turnover {
   readonly group: string
   readonly lost: number
-  /** The highest number of files that this group has lost from one backup to the next. */
+  /** The highest number of files that disappeared from this group of similar files between two consecutive backups. */
   readonly burst: number
-  /** The highest number of files that this group of similar files has contained. */
+  /** The highest number of files that this group of similar files has had at one time. */
   readonly peak: number
 }
 
 /**
- * A directory, such as a download folder, for which lost files were once reported. The autopilot tracks files added
- * since then, to learn whether deletions in this directory are routine.
+ * A directory that has caused an alert about lost files, such as a download folder. The autopilot tracks the files
+ * added since that alert, to learn whether deletions in this directory are routine.
  */
 export interface ReportedTree {
   readonly path: string
   /**
-   * Modification time of the newest file that survived the reported deletion, in seconds. Older files count as
-   * permanent data. Only newer ones are tracked as possibly temporary.
+   * Modification time, in seconds, of the newest file that was left in the directory when its file loss was reported.
+   * Files up to this time count as permanent data. Newer files may be temporary.
    */
   readonly stableUntil: number
 }
@@ -82,7 +82,7 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Skip groups of files that have had too few deletions to be a cache. This often avoids a slow pass over all files.
+  // Skip groups of files with too few deletions to be a cache folder. This often avoids a slow pass over all files.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -115,8 +115,8 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
 }
 
 /**
- * Adds the files lost since the previous backup to the statistics on routine deletions. That backup was made
- * `elapsedMs` ago.
+ * Updates the statistics on routine deletions with the files that have disappeared since the previous backup.
+ * @param elapsedMs the time since the previous backup
  */
 export function recordTurnover(
   turnovers: readonly Turnover[],
@@ -146,8 +146,8 @@ export function recordTurnover(
 }
 
 /**
- * Forgets that deletions are routine in the folders of these restored files. The user wanted the files back, so future
- * deletions there should raise an alert.
+ * Resets the deletion statistics for the folders of files that the user has restored. Those files evidently matter, so
+ * future deletions in these folders should raise an alert instead of counting as routine.
  */
 export function forgetTurnover(
   turnovers: readonly Turnover[],

@@ -21,8 +21,8 @@ const LOST_SHARE = 0.75
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the data directories of database servers whose row counts are known from a dump. Data loss there is detected
- * by counting rows, because the files change constantly.
+ * Returns the data directories of database servers that are checked for data loss by counting the rows in their dumps.
+ * Comparing their files would not work, because those change constantly.
  */
 export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
@@ -42,7 +42,8 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
   )
   const opened = components.flatMap(({database, name}): FindingDraft[] => {
     const now = countsOf(name, components)
-    // Compare with the latest backup that has row counts, because the previous backup may have had no dump.
+    // Compare the database's row counts with the latest backup that has any. That may not be the previous backup,
+    // because a backup without a dump has no row counts.
     const reference = earlier.find((receipt) => countsOf(name, receipt.components) !== undefined)
     if (now === undefined || reference === undefined || isVolatile(name)) return []
     const before = countsOf(name, reference.components)!

@@ -26,8 +26,8 @@ export interface Tally {
 }
 
 /**
- * A directory with the total and lost file counts of its subtree. Can also stand for one critical file, such as a
- * database.
+ * A directory in a backup, with counts of all files and of lost files below it. A critical file, such as a database,
+ * gets an entry of its own.
  */
 export interface Tree extends Tally {
   readonly name: string

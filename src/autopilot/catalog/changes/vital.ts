@@ -27,7 +27,8 @@ export function criticalFileLosses(
 ): Set<string> {
   const vital = new Set<string>()
   if (!losses.some((loss) => isGone(loss))) return vital
-  // Narrow down the candidates first, because searching for the replacement of a lost file is expensive.
+  // Narrow the lost files down to the important ones first, because checking whether a new file has replaced a lost one
+  // is expensive.
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
     .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)

@@ -15,7 +15,7 @@ const MAX_FINDINGS = 5
 export interface SeenWarning {
   /** Hash of the warning without its paths and numbers. */
   readonly class: string
-  /** The key (`subject`) of the notice that reported this warning to the user. */
+  /** The key of the notice in which this backup warning was reported to the user. */
   readonly subject: string
   readonly seenAt: number
 }
@@ -30,8 +30,8 @@ interface WarningInput {
 }
 
 /**
- * Reports the warnings of a backup that were not seen before, together in one notice. Earlier notices stay open while
- * their warnings keep occurring.
+ * Reports a backup's new warnings to the user in a single notice. An earlier notice stays open as long as its warnings
+ * still occur.
  */
 export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarning[]} {
   const {service, now, warnings} = input
@@ -67,8 +67,8 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
 }
 
 /**
- * Returns a key for the kind of a warning. Programs print `tar: NAME: reason`, so the text after the last colon
- * identifies the kind.
+ * Returns a key that is the same for similar backup warnings. A warning looks like `tar: NAME: reason`, and the key is
+ * a hash of the reason.
  */
 function classOf(warning: string): string {
   const fields = warning

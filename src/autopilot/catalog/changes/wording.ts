@@ -10,7 +10,10 @@ export function quoted(text: string): string {
   return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
 }
 
-/** Returns the command that restores the held backup to a new folder or guest, without overwriting anything. */
+/**
+ * Returns the command that restores a backup that was kept because of suspected data loss. The command restores to a
+ * new folder or guest, so it overwrites nothing.
+ */
 export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
   const target = isGuest ? '' : ` --to ./${service}-${nextSecond.split('T')[0]}`
@@ -25,7 +28,10 @@ export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
 
-/** Returns the path or component name in the key of a data loss report. This is the reverse of `subjectSince`. */
+/**
+ * Extracts the affected path or component name from the key that identifies a data loss report. `subjectSince` builds
+ * these keys.
+ */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
@@ -36,8 +42,8 @@ export function isOpen(finding: Finding): boolean {
 }
 
 /**
- * Returns a previously reported problem in the form that a check produces. Checks use this to keep the problem open
- * without changing it.
+ * Converts an already reported backup problem back to a check result. A check returns this to keep the problem open and
+ * unchanged.
  */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}

@@ -64,8 +64,8 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Older versions derived the URLs of `push` health checks from the dashboard token. Users' scripts call these URLs,
-    // so they must survive an upgrade. Those versions are recognized by having no metrics token.
+    // Older versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after an
+    // upgrade, because users' scripts call them. A missing metrics token shows that an older version wrote the files.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {

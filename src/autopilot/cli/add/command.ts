@@ -46,7 +46,7 @@ export interface Addition {
   readonly next: readonly [purpose: string, words: string]
 }
 
-/** The config as it would be after adding the new entry. */
+/** The config file as it would be after `autopilot add` has inserted its entry. */
 interface Candidate {
   readonly file: string
   readonly text: string
@@ -70,8 +70,8 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   /**
-   * Refuses a local path if the autopilot is deployed to a container, because it would look for that path inside the
-   * container.
+   * Refuses a folder on this machine if the autopilot is deployed to a container, because the container cannot access
+   * that folder.
    */
   protected refuseIfDeployed(folder: string, hint: string): void {
     const {container} = this

@@ -29,7 +29,7 @@ export const REMOVABLE_MAX_AGE = '10d'
 
 const EXISTING_REPOSITORY = 'The destination already has a restic repository. Pass its password with --password-file'
 
-/** A destination for backup copies, together with the config key for its type of address. */
+/** The address of a destination for backup copies. `key` is the config key that the address is written under. */
 export interface CopyAddress {
   readonly key: 'repository' | 'root' | 'storage'
   readonly address: string
@@ -68,8 +68,8 @@ export function newRepositoryPassword(): Secret {
 }
 
 /**
- * The generated password of a destination that is not in the config file yet. An attempt that fails or is interrupted may already
- * have created the repository, which the next attempt can open only with the same password.
+ * The generated password for a backup destination that is still being added. It is saved for retries, because a failed
+ * attempt may already have created the repository with this password.
  */
 export class PendingPassword {
   readonly value: Secret
@@ -156,7 +156,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
     if (repository !== undefined) {
       const site = yield* locate(autopilot, destination, repository, create)
       const opened = yield* create ? ensureRepository(autopilot, site) : findRepository(autopilot, site)
-      // Read from the restic repository if it already exists, because nothing else proves that the password is right.
+      // If the restic repository already exists, read from it to check that the password is right.
       if (opened !== undefined) yield* opened.repository.identify()
     }
 
@@ -189,7 +189,8 @@ export function testCopy(
 ): Async<string> {
   const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
   return safeTry(async function* () {
-    // A deployed autopilot gets its own SSH access from `deploy`.
+    // Test access to the guest backups only if the autopilot runs on this machine. In a container, it gets its own SSH
+    // access from `autopilot deploy`.
     if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
     yield* prepareDestination(autopilot, destination)
     const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined

@@ -66,9 +66,13 @@ export async function checkSeparate(
       return fail('usage', `the backups of ${service.name} would be stored among its files, in ${folder}`, {hint})
     const [file] = filesBesideBackups(paths, [folder], settings.services)
     if (file !== undefined)
-      return fail('usage', `the backups of ${service.name} would lack ${file}, because it is in a backup folder`, {
-        hint,
-      })
+      return fail(
+        'usage',
+        `the backups of ${service.name} would skip ${file}, because that path is inside a backup folder`,
+        {
+          hint,
+        },
+      )
   }
 
   return ok()

@@ -19,7 +19,8 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
   const others = services.filter((service) => !isInCluster(service)).map(({name}) => `--service ${name}`)
   const withoutGuests = `To copy only file backups, add ${others.join(' ') || '--service NAME'}`
   return safeTry(async function* () {
-    // Proxmox VE writes to its own storages, so those need no access to the backup files.
+    // If the copy destination is a Proxmox storage, Proxmox VE writes to it directly. The autopilot then needs no
+    // access to the guests' backup files.
     if (guests.length === 0 || destination.backup.storage !== undefined) return ok()
     const pve = yield* await autopilot.cluster()
     const batch = {}

@@ -8,7 +8,7 @@ import {webAddress} from '../../settings/fields.js'
 import {destinationName, parseDestination} from './copy.js'
 import {checkWritable, localPath} from './folders.js'
 
-/** The questions that `autopilot init` and `autopilot add` share. Each command stores the answer under its own key. */
+/** The address of the public ntfy notification server. */
 
 export const PUBLIC_NTFY = 'https://ntfy.sh'
 

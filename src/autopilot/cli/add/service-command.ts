@@ -49,7 +49,7 @@ interface NewService {
   isSame(service: ServiceSettings): boolean
 }
 
-/** Base of the commands that add a service whose files are backed up. */
+/** Base class for the `autopilot add` commands that add a service with file backups. */
 export abstract class AddServiceCommand extends AddCommand {
   /**
    * Returns the prompt for the new service's path. If the path was given on the command line, the prompt for the name

@@ -15,7 +15,7 @@ import {typedAnswer, unanswered} from './questions.js'
 export interface Kind {
   readonly type: string
   readonly description: string
-  /** Shown beside the type in menus. */
+  /** A short note that menus show beside the name of this notification channel or health check type. */
   readonly menuNote?: string
   readonly settings?: ChannelSettings
 }
@@ -51,8 +51,8 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
     if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
-    // Require the flag that has the same name as the check type, such as `--command`. The schema marks that setting as
-    // optional only because the config file has alternative keys for it.
+    // A health check's main flag is named after its type, such as `--command`, and is always required. The schema marks
+    // it as optional only because the config file also accepts other keys for it.
     const isRequired = inner === setting || key === type
     return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
   })

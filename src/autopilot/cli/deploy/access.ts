@@ -79,7 +79,8 @@ export class DeployedAccess extends Service {
       const current = entries.filter(({subject}) => subject === token || subject === DEPLOYED_USER)
       for (const entry of desired)
         if (!current.some((other) => isSame(entry, other) && other.propagates)) yield* grants.change(entry, false)
-      // Older versions created tokens without privilege separation, so turn it on.
+      // Turn on privilege separation for an existing API token, because older versions of homelab created tokens
+      // without it.
       if (tokens.has(token)) yield* changeEntry(pve, TOKEN, token, {privsep: '1'}, options)
       for (const entry of current) if (!desired.some((other) => isSame(entry, other))) yield* grants.change(entry, true)
       for (const [role, names] of ownRoles)
@@ -124,7 +125,8 @@ export class DeployedAccess extends Service {
         return acl
       }
 
-      // API tokens created by older versions of homelab have no ACL of their own. They use their user's role on `/`.
+      // API tokens created by older versions of homelab have no ACL of their own. They inherit their user's role on the
+      // root ACL path `/`.
       const unseparated: Acl = new Map([['/', aclOf(DEPLOYED_USER).get('/') ?? []]])
       const tokens = new Map<string, Acl>()
       for (const {id = '', privilegeSeparation} of yield* service.list(TOKEN, CLUSTER))

@@ -255,7 +255,10 @@ export class Deployment {
     )
   }
 
-  /** Fails with `refused` if the container holds backups, because deleting the container would delete them too. */
+  /**
+   * Fails with `refused` if backups are stored inside the autopilot's container, because deleting the container would
+   * delete them too.
+   */
   async checkBackups(): Promise<Result<void, Failure>> {
     const {backup, copies} = this.settings
     const folders = [backup, ...copies.map((copy) => copy.backup)].flatMap(({root}) => root ?? [])
@@ -290,7 +293,8 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
   /** Restores the state that `deploy --remove` saved for a container with this name. */
   private restoreState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
     if (!fs.existsSync(this.savedStateFile)) return okAsync(undefined)
-    // Unpack into a temporary folder and rename it last, so that a partly unpacked state is never used.
+    // Unpack the saved autopilot state into a temporary folder, and then rename that folder. That way, a partly
+    // unpacked state is never used.
     const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
 mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
 mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
@@ -304,7 +308,10 @@ mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
   }
 }
 
-/** Reads the certificate over SSH, so that the user can compare its fingerprint with the one in the browser. */
+/**
+ * Reads the dashboard's TLS certificate over SSH and returns its fingerprint, so that the user can compare it with the
+ * one in the browser.
+ */
 async function certificateOf(inside: DeployedContainer): Promise<Pick<Deployed, 'fingerprint'>> {
   const pem = await inside.run('read the certificate', `cat ${STATE}/autopilot/${CERTIFICATE_FILE}`)
   const parse = Result.fromThrowable((text: string) => ({fingerprint: new X509Certificate(text).fingerprint256}))

@@ -15,7 +15,7 @@ import {replaceMachineSettings} from '../../file/hypervisor.js'
 
 /** The config folder inside the container. */
 export const FOLDER = '/root/.config/homelab'
-/** Name of the container's only context (saved cluster connection). */
+/** The name of the saved cluster connection (context) in the autopilot's container, which has only one. */
 export const CONTEXT = 'cluster'
 /** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
 const SOURCE = /^(\w+)_(command|env|file)$/
@@ -91,7 +91,9 @@ export async function filesToDeploy(
   return ok(files)
 }
 
-/** Returns the files with the container's cluster login and the backup signing key. */
+/**
+ * Returns the credential files for the autopilot's container: its login to the cluster, and the key that signs backups.
+ */
 export function loginFiles(
   {endpoints, ssh, trust}: ContextSettings,
   token: string,

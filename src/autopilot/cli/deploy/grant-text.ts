@@ -27,8 +27,8 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
 ]
 
 /**
- * Warnings for privileges that allow too much before Proxmox VE 9. From version 9 on, creating a privileged container
- * also requires Sys.Modify (see `create_vm` in pve-container).
+ * Warnings about privileges that are dangerous only in Proxmox VE 8 and older. Since version 9, creating a privileged
+ * container also requires Sys.Modify (see `create_vm` in pve-container).
  */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [

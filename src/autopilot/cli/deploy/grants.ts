@@ -22,8 +22,8 @@ export interface ApiGrant {
   /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
   /**
-   * Why the privileges are needed. Empty for an excluded guest. Its ACL entry exists only to block the privileges that
-   * it would otherwise inherit.
+   * Why the API token needs these privileges. Empty for a guest that the config file excludes, whose ACL entry only
+   * blocks inherited privileges.
    */
   readonly reasons: readonly GrantReason[]
 }

@@ -82,16 +82,16 @@ export function creationNote(pve: Pve, name: string): Async<string> {
 }
 
 /**
- * Records the unique text for a container's notes before the container is created, so that it can be recognized after
- * an interruption.
+ * Saves the unique text that will be written into a new container's notes. If the deployment is interrupted, the next
+ * attempt recognizes the container by this text.
  */
 export function expectContainer(pve: Pve, name: string, note: string, options: WaitOptions): Async<unknown> {
   return setComment(pve, name, `${COMMENT}. ${note}`, options)
 }
 
 /**
- * Marks a container as the deployed autopilot with this name. Fails with `refused` if other users have permissions on
- * its VMID.
+ * Adds the ACL entry that identifies a container as the deployed autopilot with this name. Fails with `refused` if
+ * other users have permissions on its VMID.
  */
 export function markContainer(
   pve: Pve,
@@ -102,8 +102,9 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // Check that no other user controls the container, even if an ACL entry already marks it as the autopilot's. A user
-    // with VM.Allocate on any pool could have overwritten it with a restore, which keeps that entry.
+    // Check that no other user controls the container, even if an ACL entry already marks it as the autopilot's. Any
+    // user with VM.Allocate on a pool could have restored their own backup over the container, and the ACL entry would
+    // survive that.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {

@@ -37,7 +37,10 @@ import {
 
 const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
 const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`
-/** Restricts the container's name, because the name is used in an `authorized_keys` line and in a path. */
+/**
+ * Matches valid names for the autopilot's container. The name must be safe to use in an `authorized_keys` line and in a
+ * path.
+ */
 const NAME = /^[a-z\d][a-z\d.-]*$/i
 /** Matches the errors that ssh prints when it fails before logging in. */
 const NO_LOGIN = /ssh: (?:connect to|Could not resolve)|Permission denied \(|Host key verification failed/
@@ -85,7 +88,8 @@ export class DeployedKey {
     // Keep the SSH key on offline nodes: they still need it, and all nodes share one `authorized_keys` file.
     const isNeeded = (host: ReachedHost): boolean =>
       hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
-    // Older versions kept no list of hosts, so the nodes may have the SSH key even if they are not listed.
+    // Older versions of homelab did not record which hosts got the SSH key. So a node may have the key even if there is
+    // no record of it.
     const isShared = (context.ssh?.user ?? 'root') === 'root'
     const unlisted = needs.nodes.length === 0 ? await this.nodeHosts(isShared ? [container.node] : members) : []
     const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]
@@ -119,8 +123,8 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
-    // If the SSH key could not be removed from a host that is known to have it, keep the host in the list for a retry.
-    // For other cluster nodes, only warn, because they probably never had the key.
+    // Hosts that are known to have the SSH key stay in the list if removing it failed, so that it can be retried. Other
+    // cluster nodes only cause a warning, because they probably never had the key.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
@@ -146,9 +150,8 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // Put a hash of the SSH forced-command script into its file name. All nodes share `authorized_keys`, so a node that
-    // was offline during deployment will refer to a script that it lacks. It then refuses every command, instead of
-    // running an outdated script.
+    // Name the SSH forced-command script after its hash, so that no node runs an outdated version. All nodes share
+    // `authorized_keys`. A node that was offline during deployment lacks the new script, so it refuses every command.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

@@ -26,7 +26,7 @@ export interface ClusterFacts {
   readonly guests: ReadonlyMap<string, GuestFacts>
   /** The VMIDs of all guests, including those that the config file excludes. */
   readonly vmids: readonly number[]
-  /** The storages that will receive the backups and copies of guests that are created later. */
+  /** The default storages for backups and their copies. Guests that are created in the future will use them. */
   readonly defaultStorages: readonly string[]
   /** The SDN zone of each VNet. */
   readonly zones: ReadonlyMap<string, string>
@@ -55,8 +55,8 @@ export interface Need {
   /** The guest that the access is needed for. `vmid` is absent if the access is for guests that do not exist yet. */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
   /**
-   * Set if the access is for guests that do not exist yet. `deploy` grants such access in advance, but lacking it is
-   * not reported as a problem.
+   * Set if this access is only for guests that do not exist yet. `autopilot deploy` grants it in advance. If it is
+   * missing, no problem is reported.
    */
   readonly isAssumed?: true
 }
@@ -70,11 +70,11 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of the existing guests. The privileges that are granted in advance for future guests must not apply to
-   * these.
+   * The VMIDs of the existing guests. These guests must not inherit the privileges that the autopilot is granted for
+   * future guests.
    */
   readonly vmids: readonly number[]
-  /** The services whose guests the autopilot gets no privileges on, because their VMID is unknown. */
+  /** The services whose VMID is unknown. The autopilot cannot be granted privileges on their guests. */
   readonly notFound: readonly string[]
   /** The services whose storages and bridges are unknown, because the guest is deleted or its node is offline. */
   readonly unread: readonly string[]
@@ -84,7 +84,7 @@ export interface AccessNeeds {
   readonly nodes: readonly Need[]
   /** The hosts on which commands run over SSH. */
   readonly hosts: readonly RemoteHost[]
-  /** The servers of `sftp:` repositories, which may have no shell. */
+  /** The SFTP servers that store restic repositories. These servers may not allow shell commands. */
   readonly sftpHosts: readonly RemoteHost[]
 }
 
@@ -272,7 +272,8 @@ function resourceGrants(
     if (bridge === undefined) return []
     const path = `/sdn/zones/${zones.get(bridge) ?? 'localnetwork'}/${bridge}`
     const use = [tag === undefined || trunks !== undefined ? path : `${path}/${tag}`, 'SDN.Use'] as const
-    // The autopilot needs SDN.Audit on a VNet's zone to be able to check its own privileges.
+    // If the bridge is a VNet in an SDN zone, also require the SDN.Audit privilege. Without it, the autopilot cannot
+    // check its own privileges on the VNet.
     return zones.has(bridge) ? [use, [path, 'SDN.Audit']] : [use]
   })
 }

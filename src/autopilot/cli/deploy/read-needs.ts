@@ -33,8 +33,8 @@ export function readNeeds(
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
     const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
-    // Skip a destination whose storage cannot be determined, so that the guest's other required privileges are still
-    // listed. The next backup scan reports that destination.
+    // If the Proxmox storage of a backup destination cannot be determined, skip it, so that the other privileges are
+    // still listed. The next scan of the backups reports the problem.
     const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
     return found.flat()
   }
@@ -44,8 +44,8 @@ export function readNeeds(
       const guest = yield* reads
         .guest(service)
         .orElse((failed) => (NOT_IDENTIFIED.has(failed.kind) ? ok(undefined) : err(failed)))
-      // A deleted guest still needs privileges on its VMID, or Proxmox VE hides its backups. Skip the VMID only if
-      // another guest now uses it.
+      // Proxmox VE hides the backups of a deleted guest unless the login has privileges on its VMID. So keep requesting
+      // those privileges, unless another guest now uses the VMID.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)
       const backupStorages = await storagesOf(service, guest)

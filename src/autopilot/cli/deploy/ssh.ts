@@ -93,11 +93,11 @@ export interface KeyNames {
 }
 
 export interface Acceptance {
-  /** The line for `authorized_keys`. */
+  /** The `authorized_keys` line that lets the autopilot's SSH key log in. */
   readonly line: string
   /**
-   * Replaces `line` on a Proxmox VE node where this SSH key already has a forced command. `authorized_keys` allows only
-   * one forced command per key.
+   * The `authorized_keys` line to use instead if the host is a Proxmox VE node. The autopilot's SSH key already has a
+   * forced command there, and a key can have only one.
    */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}

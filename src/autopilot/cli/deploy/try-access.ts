@@ -26,7 +26,7 @@ const MAX_OUTPUT_BYTES = 2 ** 16
 export interface AccessReport {
   /** One test result for the API privileges, and one for SSH to each node and host. */
   readonly results: readonly TargetResult<object>[]
-  /** Warnings about access that could not be tested. */
+  /** Warnings about API or SSH access that could not be tested. */
   readonly warnings: readonly string[]
 }
 
@@ -72,7 +72,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
     const pve = yield* await autopilot.cluster()
     const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
     const missing = yield* unmetNeeds(pve, needs)
-    // A guest that is not found may just have moved to a VMID that the API token cannot see.
+    // A guest that seems to be missing may just have a new VMID, which the API token is not allowed to see.
     const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
     const problems = [
       ...(missing.length === 0
@@ -131,8 +131,8 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Do not require these privileges: searching for guests without backups is optional, and
-      // VM.GuestAgent.Unrestricted already includes VM.GuestAgent.Audit.
+      // Leave out two kinds of privileges. The autopilot works without searching for guests that have no backups, and
+      // VM.GuestAgent.Audit is included in VM.GuestAgent.Unrestricted.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need

@@ -67,7 +67,7 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
   return wanted ?? 'files'
 }
 
-/** Returns true if restic was installed. */
+/** Installs restic if the user agrees or has passed `--install-restic`. Returns true if restic was installed. */
 async function offerRestic(command: BaseCommand, choice: BackendChoice, programs: Programs): Promise<boolean> {
   const isRequested = choice['install-restic'] === true
   if (!isRequested && !choice.isAsked) return false
@@ -124,7 +124,8 @@ export async function passwordLines(
     const address = repositoryAddress(settings)
     if (address === undefined) continue
     const given = drafted[index - 1]?.['repository_password_file']
-    // A password from a command or an environment variable was set up by the user.
+    // Skip a repository whose password comes from a command or an environment variable. The user set that up, and knows
+    // where the password is.
     if (given === undefined && settings.repositoryPassword !== undefined) continue
     if (typeof given !== 'string' && !(await isFolderResponsive(address))) continue
     const where =

@@ -71,8 +71,9 @@ export function mailChannels(flags: ChoiceFlags, password: string | undefined, e
 }
 
 /**
- * Returns the entry for `backup.copies`, if the flags ask for one. Fails with `usage` if its URL contains a password.
- * @param replaced the text of the config file that the new one replaces, if any
+ * Returns the `backup.copies` config entry for the `--copy-to` flag, if it was given. Fails with `usage` if the URL
+ * contains a password.
+ * @param replaced the text of the existing config file, if it is being replaced
  */
 export function copiesOf(
   flags: ChoiceFlags,
@@ -88,7 +89,10 @@ export function copiesOf(
   })
 }
 
-/** Returns the password setting for a repository. An existing repository opens only with its earlier password. */
+/**
+ * Returns the config setting for a restic repository's password. If the config file being replaced already has this
+ * repository, its password is reused, because a new one would not open it.
+ */
 function passwordSetting(address: string, replaced: string | undefined, environment: AppEnvironment): Fields {
   const earlier = repositoryEntry(address, replaced ?? '') ?? {}
   const reference = Object.entries(earlier).find(([key]) => key.startsWith('repository_password_'))
@@ -100,7 +104,10 @@ function passwordSetting(address: string, replaced: string | undefined, environm
 
 type Entry = Readonly<Record<string, unknown>>
 
-/** Finds the destination with a repository address in the text of a config file, whose settings may be invalid. */
+/**
+ * Searches the text of a config file for the backup destination that uses the given restic repository. Works even if
+ * the file's settings are invalid.
+ */
 function repositoryEntry(address: string, text: string): Entry | undefined {
   const sections = valuesOf(text).map((config) => (config as {backup?: Entry} | null)?.backup)
   const entries = sections.flatMap((backup) => [backup, backup?.['copies']].flat()) as (Entry | undefined)[]

@@ -39,7 +39,7 @@ export interface Written {
   readonly summary: string
 }
 
-/** Base of the command that writes the config file. */
+/** Base class for `autopilot init`, the command that creates the config file. */
 export abstract class InitCommand extends DiscoveryCommand {
   /** True if the setup wizard ran. The wizard shows the config file before writing it. */
   protected isAsked = false
@@ -137,7 +137,10 @@ export abstract class InitCommand extends DiscoveryCommand {
     }
   }
 
-  /** Tests and prepares the destinations that the user has typed. A failure only causes a warning. */
+  /**
+   * Tests and prepares the copy destinations that the user entered in the setup wizard. A failure only causes a
+   * warning.
+   */
   protected async prepareCopies(settings: AutopilotSettings): Promise<void> {
     if (!this.isAsked) return
     for (const copy of settings.copies) {
@@ -205,7 +208,7 @@ export abstract class InitCommand extends DiscoveryCommand {
       mismatch === undefined ? 'is up to date' : `is unchanged, and still backs up ${mismatch.configured}`
     const lines = [
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
-      ...(gone.length === 0 ? [] : [`commented out, because these guests were deleted: ${gone.join(', ')}`]),
+      ...(gone.length === 0 ? [] : [`deleted guests, now commented out: ${gone.join(', ')}`]),
     ]
     return {
       result: {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},

@@ -30,7 +30,7 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
     return this.withDatabases(file, [...found.values()].flat(), programs)
   }
 
-  /** Returns a service for each folder of `--folder`. Ends the command if a folder cannot be read. */
+  /** Returns a service for each folder given with `--folder`. Exits with an error if a folder cannot be read. */
   protected async inFolders(file: string, typed: readonly string[]): Promise<readonly FoundService[]> {
     const folders = [...new Set(typed.map((folder) => localPath(folder, this.environment)))]
     for (const folder of folders) {

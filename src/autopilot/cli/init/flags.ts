@@ -53,7 +53,7 @@ export const answerFlags = {
   }),
 }
 
-/** The flags for the steps that follow once the config file is written. */
+/** The flags that control what `autopilot init` does after writing the config file, such as making the first backup. */
 export const startFlags = {
   start: Flags.boolean({
     description: 'Make the first backup, start the autopilot as a systemd service, and print the dashboard link.',

@@ -17,7 +17,7 @@ export async function reportGuests(
     const lacksStorage = local.some((guest) => guest.storage !== undefined && guest.storage !== storage)
     const reason = lacksStorage ? `. Some of these guests cannot use the storage ${storage}` : ''
     await command.warning(
-      `backups of ${names} stay on the node of the guest, and would be lost with that node${reason}. Use a NAS or Proxmox Backup Server instead`,
+      `backups of ${names} are stored on the same node as the guest, and would be lost if that node fails${reason}. Use a NAS or Proxmox Backup Server instead`,
     )
   }
 

@@ -9,7 +9,7 @@ import {draftOf} from '../../hosts/proxmox.js'
 export interface ClusterFacts {
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
-  /** The storage that is used by default. */
+  /** The Proxmox storage that the setup wizard suggests for backups. */
   readonly best?: string | undefined
   /** The space that the backups of each guest need. */
   readonly estimates: readonly ServiceEstimate[]
@@ -23,9 +23,9 @@ interface Space {
 }
 
 /**
- * Checks whether the guest backups fit on the storages that the new config file would use. The setup wizard's storage
- * prompt and its final warning both call this function, so they cannot disagree.
- * @param storage the chosen storage; by default the best one
+ * Checks whether the guest backups fit on the storages that the new config file would use. The setup wizard uses this
+ * for both its storage prompt and its final warning, so the two always agree.
+ * @param storage the chosen storage; by default the one that the wizard suggests
  * @param except names, VMIDs or selectors of excluded guests
  */
 export function spaceFor(cluster: ClusterFacts, storage: string | undefined, except: readonly string[]): Space {

@@ -102,7 +102,8 @@ export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPla
   // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
   // has the access it needs.
   if (daemon === 'deploy') proofs.push(await deploy(setup))
-  // A local daemon starts after the backup, so that the two do not compete for the same services.
+  // Start a daemon on this machine only after the first backup, so that the two do not work on the same services at
+  // once.
   if (firstBackup && hasServices(setup.autopilot.settings)) proofs.push(await backUp(setup))
   if (daemon === 'install') proofs.push(await install(setup))
   return {
@@ -125,7 +126,10 @@ async function backUp(setup: Setup): Promise<Proof> {
   return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [`first backup: ${outcome}`], isOk}
 }
 
-/** Describes a backup run without failures. There are no results if it had nothing to back up, or if it ran in a container. */
+/**
+ * Summarizes a successful first backup in a few words. `results` is empty if there was nothing to back up, or if the
+ * backup ran in the autopilot's container.
+ */
 function backupOutcome(results: readonly ServiceResult[]): string {
   if (results.length === 0) return 'see the result above'
   const warned = results.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)

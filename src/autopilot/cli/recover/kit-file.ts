@@ -24,8 +24,8 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The contents of the config files. The recovery kit includes them only if the backups could survive a disaster that
-   * destroys every other copy of the configuration.
+   * The contents of the config files. A recovery kit for a single backup destination normally omits them. It includes
+   * them if that destination is a local folder, which could be lost while a Proxmox Backup Server survives.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(

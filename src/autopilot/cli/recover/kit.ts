@@ -51,7 +51,7 @@ export interface Kit {
    * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
    */
   readonly risks: readonly string[]
-  /** Information needed to rebuild hosts, such as the disk assignments of a NAS. */
+  /** Notes that help the user to rebuild a lost host, such as the disk assignments of a NAS. */
   readonly hostNotes?: readonly string[]
   /** Items that belong in the recovery kit but could not be read. */
   readonly missing: readonly string[]
@@ -181,8 +181,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // The backup of the config files is in a local folder, and could be lost while the guest backups on a Proxmox
-    // Backup Server survive. To cover that case, include the config files in the recovery kit.
+    // Also put the config files in the recovery kit if they are backed up to a local folder while guests go to a
+    // Proxmox Backup Server. A disaster could destroy that folder and leave only the guest backups.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -224,8 +224,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the recovery kit's section about Proxmox storages. It is empty if the guests can be recovered without it.
- * That is the case if the kit's backup destination has all guests and an encrypted copy of the storage keys.
+ * Returns the recovery kit's section about Proxmox storages. The section is empty if it is not needed, because the kit
+ * already unlocks a destination with all guest backups and an encrypted copy of the storage keys.
  */
 async function storageDraft(
   autopilot: Autopilot,

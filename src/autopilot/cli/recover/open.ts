@@ -37,7 +37,7 @@ export type RecoverySource = {readonly kit: string} | {readonly from: string}
 export interface Installed {
   /** Path of the installed config file. */
   readonly configFile: string
-  /** Existing files that have different content and were not overwritten. */
+  /** Config files and secrets that were not installed, because a file with different contents already exists. */
   readonly kept: readonly string[]
 }
 

@@ -25,7 +25,7 @@ const URL_LOGIN = /\/\/[^/\s"@:]*:[^/\s"]*@/g
 export interface ConfigFile {
   readonly path: string
   readonly text: string
-  /** Set if `text` is base64, as for the files in `plugins.d`. */
+  /** Set if the file's contents are encoded as base64, as they are for plugins. */
   readonly binary?: 'data' | 'program' | undefined
 }
 
@@ -98,13 +98,15 @@ interface Field {
   /** The setting's dotted path, e.g. `notifications.0.token`. */
   readonly title: string
   /**
-   * For an `environment_file` setting, the address of the restic repository that uses the file. Empty for other
-   * settings.
+   * The address of the restic repository that this setting belongs to. Empty unless the setting is `environment_file`.
    */
   readonly repository: string
   /** True if the setting's key is chosen by the user, as it is in a plugin's `options` and a request's `headers`. */
   readonly isFreeForm: boolean
-  /** True for a secret that can also be given as a file. */
+  /**
+   * True if the setting is a secret that is written directly in the config file, and could be read from a separate file
+   * instead.
+   */
   readonly isInlineSecret: boolean
   replace(key: string, value: unknown): void
   remove(): void

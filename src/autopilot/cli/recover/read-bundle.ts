@@ -29,13 +29,13 @@ import {destinationConfig} from './working-config.js'
 export interface RecoveryHost {
   readonly environment: AppEnvironment
   readonly signal: AbortSignal
-  /** The value of `--file`. */
+  /** The path of the config file, from the `--file` flag. */
   readonly file?: string | undefined
-  /** The value of `--context`. */
+  /** The name of the saved cluster connection, from the `--context` flag. */
   readonly context?: string | undefined
-  /** The values of `--before`, `--fingerprint` and `--trust`. */
+  /** Limits which backups are trusted after a break-in. Set by the flags `--before`, `--fingerprint` and `--trust`. */
   readonly cutoff?: Cutoff | undefined
-  /** Opens an autopilot with the given settings, for reading only. */
+  /** Creates a read-only `Autopilot` instance with the given settings. */
   open(settings: AutopilotSettings): Promise<Autopilot>
   /**
    * Asks the user whether to use a recovery bundle that cannot be verified. `--yes` must not answer this prompt.

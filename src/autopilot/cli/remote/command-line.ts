@@ -2,7 +2,7 @@ import type {Interfaces} from '@oclif/core'
 
 import {dictionary} from '../../../domain/dictionary.js'
 
-/** A parsed command line. */
+/** The command that the user typed, after parsing. */
 export interface TypedCommand {
   /** The oclif command ID, e.g. `autopilot:backup:run`. */
   readonly id: string

@@ -17,7 +17,7 @@ import {deployedContainer} from '../deploy/identity.js'
 import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from './command-line.js'
 import type {DeploymentRecord} from './records.js'
 
-/** Commands that would start a second daemon. */
+/** The CLI commands that start the daemon. They are refused if the autopilot already runs in its own container. */
 const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])
 
 /**

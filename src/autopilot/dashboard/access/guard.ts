@@ -18,7 +18,7 @@ export interface Visitor {
   readonly token: Token
   /** The CSRF token that forms must send; undefined if the visitor has read-only access. */
   readonly formKey: string | undefined
-  /** False once the token is revoked or the session has ended. */
+  /** False once the visitor's token has been revoked or their dashboard session has ended. */
   isValid(): boolean
 }
 
@@ -132,7 +132,7 @@ function askForToken(c: Context, failedAttempt: LoginAttempt | undefined): Respo
 
 function scopeRefusal(c: Context, token: Token): Failure | undefined {
   const routes = matchedRoutes(c).filter(({method}) => method !== 'ALL')
-  // A request for an unknown route needs the `view` scope, and then gets an error page.
+  // Require the `view` scope for unknown URLs. A visitor who has that scope then gets an error page.
   const scopes =
     routes.length === 0 ? ['view' as const] : routes.map(({method, path}) => ROUTE_SCOPES[`${method} ${path}`])
   for (const scope of scopes) {

@@ -14,7 +14,8 @@ export function patch(current: Node, next: Node): void {
     if (name !== 'open' && !next.hasAttribute(name)) current.removeAttribute(name)
   for (const {name, value} of next.attributes)
     if (current.getAttribute(name) !== value) current.setAttribute(name, value)
-  // Keep the children of a chart: the browser draws them, so the HTML from the server does not contain them.
+  // Leave the contents of a chart element unchanged. The browser draws the chart, so it is missing from the server's
+  // HTML.
   if (current.hasAttribute('data-chart')) return
   const children = [...next.childNodes]
   for (const [index, child] of children.entries()) {

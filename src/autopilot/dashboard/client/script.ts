@@ -69,6 +69,6 @@ const action = document.querySelector<HTMLFormElement>('form.action')
 if (action === null) keepFresh()
 else followChoices(action)
 
-// Store the session's URL prefix, so that the login page can resume the session later. This comes last, because it
-// throws if the browser blocks local storage.
+// Save the session's URL prefix in local storage, so that the login page can resume the session. Do this last, because
+// it throws if the browser blocks local storage.
 localStorage.setItem('session', SESSION)

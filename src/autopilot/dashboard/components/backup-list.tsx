@@ -89,7 +89,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
  * marks a reference backup for detecting gradual data loss.
  */
 function Hold({holder}: {readonly holder: string}) {
-  if (holder === 'baseline') return <State tone="held">kept to detect gradual file loss by comparison</State>
+  if (holder === 'baseline') return <State tone="held">kept as a reference to detect gradual file loss</State>
   return (
     <State tone="held">
       kept because of finding <a href={`#finding-${holder}`}>{holder}</a>

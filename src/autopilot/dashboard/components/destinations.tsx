@@ -60,7 +60,8 @@ function FolderUsage({
 }: Pick<DestinationsProps, 'forecasts'> & {readonly destination: DestinationSummary}) {
   if (forecasts === undefined) return <Pending>Computing the forecast…</Pending>
   const {neededBytes, space} = forecasts.find(({destination}) => destination === name) ?? {}
-  // The forecast extrapolates from the newest backups. Held backups and backups of deleted data can already take more space.
+  // The backups may already take more space than forecast, because the forecast is based on the newest ones. Older
+  // backups may contain deleted data, or be kept beyond the retention policy.
   const peakBytes = neededBytes === undefined ? undefined : Math.max(neededBytes, usedBytes)
   const missingBytes = space?.missingBytes
   return (

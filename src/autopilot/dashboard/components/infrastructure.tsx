@@ -71,7 +71,7 @@ export function ClusterNotice({cluster: {facts, problem}}: Pick<InfrastructurePr
   return facts === undefined ? <Pending>Waiting for the cluster…</Pending> : <></>
 }
 
-/** Returns the CPU and memory usage of an online node, and otherwise its status. */
+/** Returns the text to show for a node: its CPU and memory usage if it is online, or else its status. */
 export function nodeLoad({cpuUsage = 0, memoryBytes = 0, memoryUsedBytes = 0, status}: ClusterNode): string {
   const memory = memoryBytes === 0 ? 0 : memoryUsedBytes / memoryBytes
   return status === 'online' ? `CPU ${percent(cpuUsage, 0)}, memory ${percent(memory, 0)}` : status

@@ -26,7 +26,10 @@ export interface ServiceTableProps {
   readonly services: readonly ServiceView[]
   readonly isGrouped: boolean
   readonly nodes: readonly ClusterNode[]
-  /** Names of the services whose problem is already shown as a root cause. */
+  /**
+   * Names of the services whose problem is already explained in the page's list of root causes. The table does not
+   * repeat their problems.
+   */
   readonly explained: ReadonlySet<string>
   /** The error of each copy destination that is disconnected or unreachable, by destination name. */
   readonly offline: ReadonlyMap<string, string>

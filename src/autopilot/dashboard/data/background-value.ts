@@ -3,7 +3,10 @@ import type {Clock} from '../../../domain/time/clock.js'
 export interface BackgroundOptions {
   readonly clock: Pick<Clock, 'now'>
   readonly maxAgeMs: number
-  /** Returns the data that the value is computed from. The value is discarded as soon as an entry is no longer identical. */
+  /**
+   * Returns the inputs of the cached computation. The cached result is discarded as soon as any input changes (compared
+   * with `===`).
+   */
   readonly inputs: () => readonly unknown[]
   readonly onError: (error: Error) => void
 }
@@ -24,16 +27,21 @@ export class BackgroundValue<T> {
     private readonly options: BackgroundOptions,
   ) {}
 
-  /** Returns the cached value, or undefined while no recent computation with the current inputs has finished. */
+  /**
+   * Returns the cached value, and recomputes it in the background if necessary. Returns undefined if there is no recent
+   * result for the current inputs.
+   */
   latest(): T | undefined {
     const {clock, maxAgeMs, onError} = this.options
     const last = this.#last
     const inputs = this.options.inputs()
     const age = Math.abs(clock.now() - (last?.startedAt ?? Number.NEGATIVE_INFINITY))
     const isSame = inputs.every((input, index) => input === last?.inputs[index])
-    // After a long time without requests, a placeholder is better than a result that may no longer be true.
+    // Do not return a very old cached result, because it may no longer be true. The dashboard shows a placeholder
+    // instead.
     const value = isSame && age < 2 * maxAgeMs ? last?.value : undefined
-    // Wait for a running computation, so that inputs that keep changing do not start many at once.
+    // Do not start a second computation while a recent one is still running. Otherwise, rapidly changing inputs would
+    // start many at once.
     if (age < maxAgeMs && (isSame || last?.isRunning === true)) return value
 
     const next: Computation<T> = {inputs, startedAt: clock.now(), isRunning: true, value}

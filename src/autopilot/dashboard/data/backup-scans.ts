@@ -14,7 +14,10 @@ export class BackupScans {
     private readonly onError: (error: Error) => void,
   ) {}
 
-  /** Starts a scan if one is due, and waits until the scan has finished or has run for `maxWaitMs`. */
+  /**
+   * Lists the backups at the primary destination, unless that was done recently. Waits at most `maxWaitMs` for the
+   * listing to finish.
+   */
   async refresh(maxWaitMs: number): Promise<void> {
     const {settings, timing} = this.autopilot
     const age = (): number => Math.abs(timing.now() - this.#startedAt)

@@ -24,7 +24,10 @@ const GRACE_MS = GRACE_SECONDS * 1000
 const QUARTER_HOUR_MS = 900_000
 
 export interface BackupCalendar {
-  /** The local dates, oldest first. Each is given as midnight UTC of that date, in ms since 1970. */
+  /**
+   * The days in the backup calendar, oldest first. Each local date is stored as midnight UTC of that date, in ms since
+   * 1970.
+   */
   readonly days: readonly number[]
   readonly rows: readonly {readonly service: string; readonly states: readonly DayState[]}[]
 }
@@ -90,7 +93,8 @@ function storedStates({catalog, settings, state: records, timing}: Autopilot, se
   const holds = catalog.openFindings(service.name).flatMap((finding) => finding.holds ?? [])
   const held = new Set(holds.flatMap((hold) => heldReplicas(replicas, hold)))
   const [status] = serviceStatus({catalog, settings: {...settings, services: [service]}, state: records}, timing.now())
-  // Like `autopilot status`, attribute an open problem or a failed restore test to the newest usable backup.
+  // If the service has an unresolved problem or a failed restore test, show that on its newest usable backup, as
+  // `autopilot status` does.
   const newest = replicas.find((replica) => isUsable(verdict(replica, timing.now())))
   const stateOf = (replica: Replica): DayState => {
     const {condition, state} = verdict(replica, timing.now())

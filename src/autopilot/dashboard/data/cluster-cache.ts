@@ -26,7 +26,7 @@ export interface ClusterSnapshot {
 export class ClusterCache {
   #request: {readonly at: number; readonly finished: Promise<void>} | undefined
   #snapshot: ClusterSnapshot = {}
-  /** The settings with which the cluster was read. New settings may name another cluster. */
+  /** The settings that were in use when the cache was filled. New settings may point to a different cluster. */
   #settings: AutopilotSettings | undefined
 
   constructor(private readonly autopilot: Autopilot) {}

@@ -222,7 +222,10 @@ function drillOf({name, steps, targetMs, ...rest}: Drill): object {
   return {name, target: targetMs && time(targetMs), steps}
 }
 
-/** Returns the name of an event group (`failure`, `success` or `all`) that equals these events. */
+/**
+ * Returns the name of the event group (`failure`, `success` or `all`) that consists of exactly the given notification
+ * events.
+ */
 function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
   return Object.keys(EVENT_GROUPS).find((name) => {
     const group = EVENT_GROUPS[name] ?? []
@@ -231,8 +234,8 @@ function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
 }
 
 /**
- * Lists the events that a notification channel subscribes to. The default selection is shown in its short form, instead
- * of as 18 event names.
+ * Lists the events that a notification channel subscribes to. The default selection is abbreviated to `failure` and
+ * `summary`, instead of listing 18 events.
  */
 function eventList(events: ReadonlySet<NotificationEvent>): string[] {
   const others = [...events].filter((event) => event !== 'summary')

@@ -9,7 +9,7 @@ import {copyTargets, isInCluster, primaryTargets, type Target} from '../../setti
 export interface DestinationSummary {
   /** The name from `backup.copies`, or `backup` for the primary destination. */
   readonly name: string
-  /** Set if the backups are on a Proxmox storage. */
+  /** Name of the Proxmox storage that holds the backups, if they are on one. */
   readonly storage: string | undefined
   /** Set if the backups are in a local folder. The address of a remote repository is omitted, because it can contain a password. */
   readonly folder: string | undefined
@@ -22,7 +22,7 @@ export interface DestinationSummary {
    * the unique data before compression.
    */
   usedBytes: number
-  /** Why the latest scan failed. */
+  /** Why the latest attempt to list the destination's backups failed. */
   scanProblem: string | undefined
 }
 

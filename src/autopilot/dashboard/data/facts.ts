@@ -126,8 +126,8 @@ export class Facts {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
         const outside = rows.get(monitored('external', status.name).name)
-        // While a job is working on a service, show only its health problems. The job may be fixing the others, such as
-        // an overdue backup.
+        // While a job is working on a service, show only problems from health checks. The job may be about to fix other
+        // problems, such as an overdue backup.
         const own = run === undefined ? status.problem : checked.get(status.name)?.problem
         const problem =
           own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
@@ -144,8 +144,8 @@ export class Facts {
   infrastructure(): HealthRow[] {
     const {state} = this.autopilot
     const others = [...this.health().values()].filter((item) => !isOfService(item))
-    // Failed notification channels and the problems that `homelab doctor` found have no health check results, so read
-    // them from the open alerts.
+    // Read two kinds of problems from the open alerts: failed notification channels, and problems found by `homelab
+    // doctor`. Neither has a health check result.
     const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
     const problems = found.map(({name, turns}): HealthRow => {
       const {at = 0, text} = turns.at(-1) ?? {}

@@ -9,7 +9,7 @@ export interface RootCause {
   readonly detail?: string | undefined
   /** When the outage began, as an ISO 8601 time. */
   readonly since?: string | undefined
-  /** True if the cause is a confirmed outage. */
+  /** True if this root cause is a confirmed outage. */
   readonly isDown: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
@@ -17,7 +17,7 @@ export interface RootCause {
   readonly explained: readonly string[]
 }
 
-/** Default descriptions for backup states that come without a problem message. */
+/** The text to show for a missing or outdated backup if there is no more specific message. */
 const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
 /**
@@ -68,7 +68,10 @@ function outageTitle(name: string, state: string | undefined): string {
   return `${subject} is ${state === 'down' ? 'down' : 'failing'}`
 }
 
-/** Returns the offline copy destinations. A disk that is disconnected as planned is omitted while its copies are recent enough. */
+/**
+ * Returns the copy destinations that are offline. A destination is omitted while all of its copies are still ok, as
+ * with a backup disk that was unplugged on purpose.
+ */
 function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
   return [...offline].flatMap(([destination, detail]) => {
     const copyOf = ({copies}: ServiceRow) => copies?.find(({place, state}) => place === destination && state !== 'ok')

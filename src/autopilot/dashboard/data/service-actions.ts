@@ -31,7 +31,10 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))
 }
 
-/** Returns whether each action can succeed now, by action name. An action that is not listed always applies. */
+/**
+ * Returns whether each dashboard action, such as a backup or restore, is possible for a service right now. Actions that
+ * are not in the result are always possible.
+ */
 function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
   const {backupTime, copies = [], isNodeOffline, name, power, run, updates} = view
   const isIdle = run === undefined

@@ -32,9 +32,15 @@ export interface ServiceContext {
   readonly mutedUntil: number | undefined
   /** When the primary destination was last scanned successfully, in ms since 1970. */
   readonly scannedAt: number | undefined
-  /** For each unresolved backup problem, by its ID, the backup that is kept from deletion and can be restored. */
+  /**
+   * Maps the ID of each open backup problem to the backup that is protected from deletion, so that the affected data
+   * can be restored from it.
+   */
   readonly held: ReadonlyMap<string, Backup>
-  /** ID of the backup that all files were restored from in place, if the service has not been backed up since. */
+  /**
+   * If the service's files were fully restored in place, the ID of the backup that was used. Undefined once the service
+   * has been backed up again.
+   */
   readonly restoredBackup: string | undefined
 }
 

@@ -50,7 +50,10 @@ export class SlowFacts {
     return new BackgroundValue(compute, {clock: autopilot.timing, maxAgeMs: MAX_AGE_MS, inputs, onError, ...options})
   }
 
-  /** Returns a text that changes when a backup, a copy or a finding appears, disappears or changes its state. */
+  /**
+   * Returns a cache key that changes whenever a backup, a backup copy or a reported problem is added, removed or
+   * changes state.
+   */
   #backupsVersion(): string {
     const {catalog, settings, timing} = this.autopilot
     const targets = this.#backedUpServices().flatMap((service) => targetsOf(settings, service))

@@ -26,7 +26,7 @@ const RESTORES = dictionary<{readonly effect: string; readonly other: string; re
 interface ActionProps {
   readonly service: string
   readonly action: Pick<Action, 'isDestructive' | 'label'>
-  /** The last segment of the action's URL. */
+  /** The name of the dashboard action, which is also the last segment of its URL. */
   readonly name: string
   readonly plan: ActionPlan
   /**

@@ -16,7 +16,7 @@ import {Page} from '../components/layout.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {PageClock} from '../data/page-clock.js'
 
-/** Storages that will be full within this number of days are mentioned in the headline. */
+/** The headline of the storage page warns about a storage that is expected to be full within this many days. */
 const SOON_DAYS = 90
 
 interface StorageProps {
@@ -59,8 +59,8 @@ export function StoragePage({clock, cluster, estimate}: StorageProps) {
 }
 
 /**
- * Shows the space that each service's backups need now, and once the retention policy keeps its maximum number of
- * backups.
+ * Shows how much space each service's backups need. The table has the current size, and the expected size once the
+ * retention limit is reached.
  */
 function EstimateTable({recommendation, results}: StorageEstimate) {
   return (

@@ -7,7 +7,10 @@ import {COUNT_DUMP, DUMP, INSPECT, LOGIN, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABL
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
 const DUMP_FILE = 'dump.sql'
-/** Files in a data directory that a dump cannot recreate: options, the health check's login, certificates and version markers. */
+/**
+ * Matches the files in a MySQL data directory that a dump cannot recreate: option files (including the health check's
+ * login), certificates and version markers.
+ */
 const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
 const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
@@ -108,7 +111,7 @@ function isSystemSchema(name: string): boolean {
   return SYSTEM_SCHEMAS.includes(name)
 }
 
-/** Finds databases that are missing from the dump although the data directory has tables for them. */
+/** Returns the MySQL databases that have tables in the data directory, but are missing from the dump. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
   // MySQL encodes most special characters in folder names as @ and four hex digits. Letters such as ä have shorter
   // codes, which are not decoded here.
@@ -146,7 +149,8 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const source = parseVersion(settings['version'] ?? '')
     const target = yield* run(shell, SERVER_VERSION).map(parseVersion)
     const needsUpgrade = hasAccounts && source.series !== target.series
-    // MySQL cannot upgrade system tables that come from a dump.
+    // A dump with user accounts can be loaded into a newer version only on MariaDB. MySQL cannot upgrade system tables
+    // that come from a dump.
     const canUpgrade =
       target.product === 'MariaDB' && target.series.localeCompare(source.series, 'en', {numeric: true}) > 0
     if (source.product !== target.product || (needsUpgrade && !canUpgrade)) {
@@ -193,8 +197,8 @@ function serverOptions(settings: DumpContents['settings']): Result<string, Failu
 }
 
 /**
- * Parses the product and version of a server.
- * @param text the variable `version`, or the output of `mariadbd --version`
+ * Parses whether a database server is MySQL or MariaDB, and its version.
+ * @param text the server variable `version`, or the output of `mariadbd --version`
  */
 function parseVersion(text: string): {product: 'MariaDB' | 'MySQL'; series: string} {
   const [, series = 'unknown'] = /(?:^| Ver )(\d+\.\d+)/.exec(text) ?? []

@@ -192,7 +192,7 @@ function fileOf(folder: string, database: string): string {
   return `${folder}/database-${encodeURIComponent(Buffer.from(database).toString())}.sql`
 }
 
-/** Reads a dump on the host to its end, and returns its rows by `schema.table`. */
+/** Reads a PostgreSQL dump file on the host, and returns the row count of each table, keyed by `schema.table`. */
 function readDump(file: string, shell: Shell): Async<ReadonlyMap<string, number>> {
   return shell
     .onHost()

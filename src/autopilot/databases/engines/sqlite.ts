@@ -110,14 +110,14 @@ const UNCHECKABLE =
 const CONSTRAINT = /^(?:NULL value in|CHECK constraint failed|(?:NUMERIC|TEXT) value in|non-\w+ value in)/
 
 export interface SqliteCheck {
-  /** The damage that the check found. */
+  /** Describes the corruption that the SQLite integrity check found. */
   readonly damage?: string
-  /** Why the file could not be checked. */
+  /** Why the integrity of the SQLite database could not be checked. */
   readonly unchecked?: string
   readonly tables: RowCounts
 }
 
-/** True if a shell has a program that can open SQLite databases. */
+/** True if the host or container has a program that can open SQLite databases. */
 export async function hasSqliteTool(shell: Shell): Promise<boolean> {
   return (await shell.run(`${TOOLS}\n[ -z "$no_tool" ]`)).isOk()
 }

@@ -15,9 +15,12 @@ const BATCH_LENGTH = 2 ** 20
 
 /** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
 export interface FileListWriter {
-  /** The tar parser that lists the archive's files. Write the tar stream to it. */
+  /** The parser that extracts the file list from a tar archive. The caller writes the archive's bytes to it. */
   readonly listing: TarListing
-  /** Finishes writing the file list and returns its checksums. Call it after `listing.end`. */
+  /**
+   * Finishes writing the archive's file list, and returns the checksums of that list. The tar parser (`listing`) must
+   * be ended first.
+   */
   finish(): Promise<Checksums>
   close(): Promise<void>
 }
@@ -30,7 +33,8 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
   const flush = async (): Promise<void> => {
     const data = gzipSync(batch)
     batch = ''
-    // Defer a write error until `finish`, so that a full disk is not mistaken for a malformed archive.
+    // If writing the file list fails, report the error only at the end, in `finish`. Thrown here, a full disk would be
+    // mistaken for a malformed archive.
     await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
   }
   return {

@@ -7,7 +7,7 @@ import type {Target} from '../../settings/target.js'
 import type {MarkedFolder} from '../marker.js'
 import {codeOf, SharedFolder} from '../shared-folder.js'
 
-/** The folder with the archives of one service. It has been checked that the expected disk is mounted there. */
+/** The folder that holds one service's backup archives. Its disk has already been verified as the expected one. */
 export interface ServiceFolder {
   readonly root: string
   readonly target: Target
@@ -26,7 +26,10 @@ export function addressOf({root, target}: Pick<ServiceFolder, 'root' | 'target'>
   return path.join(root, target.service.name)
 }
 
-/** Keeps the service's folder open during `use`, which receives undefined if the folder does not exist. */
+/**
+ * Opens the service's backup folder, passes it to `use`, and closes it afterwards. Passes undefined if the folder does
+ * not exist.
+ */
 export async function withFolder<T>(
   {root, target}: ServiceFolder,
   use: (folder: SharedFolder | undefined) => Promise<T> | T,
@@ -39,7 +42,7 @@ export async function withFolder<T>(
   }
 }
 
-/** Runs file operations in a backup folder, and converts thrown errors to failures with `explain`. */
+/** Runs file operations in a backup folder, and converts any thrown filesystem error to a failure. */
 export function tryInFolder<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
   return ResultAsync.fromThrowable(async () => work())().orElse((error) => explain(at, action, error))
 }

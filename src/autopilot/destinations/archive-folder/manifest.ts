@@ -21,7 +21,7 @@ const manifestSchema = z.object({
   version: z.literal(1),
   service: z.string(),
   run: z.string(),
-  /** A random value that differs for each stored copy of a backup. Absent in older backups. */
+  /** A random value that tells the stored copies of one backup apart. Absent in older backups. */
   nonce: text,
   configFile: text,
   computer: text,
@@ -37,7 +37,7 @@ const manifestSchema = z.object({
   /** Total size of the files in the archive. */
   sizeBytes: z.int(),
   files: z.int(),
-  /** Checksums of `ID.files.gz`. */
+  /** Checksums of the archive's file list, which is stored as `ID.files.gz`. */
   fileList: z.optional(z.object({sha256: z.string(), seal: sealSchema})),
   /** Set for the backup of a guest, which has no file list. */
   opaque: z.optional(z.boolean()),
@@ -45,7 +45,7 @@ const manifestSchema = z.object({
   volume: text,
   notes: text,
   summary: z.optional(z.unknown()),
-  // Old versions of homelab wrote these fields instead of `summary`.
+  // Old versions of homelab wrote the following fields to a backup's manifest, instead of a single `summary` field.
   parts: z.optional(z.unknown()),
   warnings: z.optional(z.unknown()),
   counts: z.optional(z.boolean()),
@@ -93,7 +93,8 @@ export function readManifest(
     const manifest = manifestSchema.safeParse(signed).data
     if (manifest === undefined || `${idOf(manifest)}.json` !== file) return undefined
     const trust = key?.check(signed, signature) ?? 'unsigned'
-    // A valid signature is not enough: the signed backup of another service must not be accepted for this service.
+    // Treat a manifest that names a different service as unsigned. Otherwise, one service's signed backup could be
+    // passed off as another's.
     return {...manifest, trust: trust === 'signed' && manifest.service !== service ? 'unsigned' : trust}
   } catch (error) {
     if (RESOURCE_ERRORS.has(codeOf(error) ?? '')) throw error
@@ -112,8 +113,8 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // Build an ID that recognizes the same archive file under two mount points, but differs for a copy of the file.
-  // Copies have a different nonce or ctime. Where timestamps are too coarse for that, as on FAT, add the disk ID.
+  // Build an ID for the archive file, to tell a real copy from the same file seen through a second mount point. A copy
+  // has a different nonce or ctime. On filesystems with coarse timestamps, such as FAT, add the disk ID too.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {
@@ -136,7 +137,10 @@ export function fingerprintOf(folder: SharedFolder, archive: string): string {
   return `${stats?.size} ${stats?.ctimeMs ?? 0}`
 }
 
-/** Describes damage that can be detected without reading the archive, such as a wrong size. */
+/**
+ * Checks a backup for damage that is visible without reading its archive, such as a wrong file size. Returns a
+ * description of the damage, if any.
+ */
 export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): string | undefined {
   const {archive, storedBytes, trust} = manifest
   if (trust === 'changed') return `the manifest of backup ${idOf(manifest)} has changed since it was written`

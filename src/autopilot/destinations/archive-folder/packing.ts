@@ -69,7 +69,7 @@ export function testedByDecompressor(input: Chunks, compression: Compression, pr
 
 /**
  * Pipes a byte stream through a program.
- * @param validates true if an error exit of the program means that the input is damaged
+ * @param validates if true, a non-zero exit code means that the input is damaged
  */
 async function* pipeThrough(input: Chunks, program: Program, programs: Programs, validates: boolean): Chunks {
   const {ended, process: child, stop} = programs.start(program)

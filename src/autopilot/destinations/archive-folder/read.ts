@@ -17,7 +17,10 @@ import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions
 
 type OnDamage = (damage: Damage) => void
 
-/** Errors that mean that the file is gone, was replaced by a link, or cannot be read from the disk. */
+/**
+ * Error codes that mean that a backup file is lost: it is missing, was replaced by a symbolic link, or cannot be read
+ * from the disk.
+ */
 const DATA_LOSS_ERRORS = new Set(['EBADMSG', 'EIO', 'ELOOP', 'ENOENT', 'EUCLEAN'])
 
 /**
@@ -122,7 +125,10 @@ function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDam
   return ResultAsync.fromPromise(found, (error) => error).orElse((error) => readFailure(at, error, onDamage))
 }
 
-/** Returns a function that reads the archive file from an offset, and yields only bytes that match the manifest. */
+/**
+ * Returns a function that reads a backup archive from a given offset. It yields data only after checking it against the
+ * manifest's checksums.
+ */
 function archiveReader(
   at: ServiceFolder,
   manifest: StoredManifest,

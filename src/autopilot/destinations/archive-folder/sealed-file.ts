@@ -27,7 +27,10 @@ export interface Checksums {
 }
 
 export interface SealedReadOptions extends Pick<ReadOptions, 'fromMedium' | 'start'> {
-  /** Reuses one buffer to save CPU time. Each chunk is then valid only until the next one is requested. */
+  /**
+   * Reads the file into one reused buffer to save CPU time. Each chunk is then valid only until the next one is
+   * requested.
+   */
   readonly reusesMemory?: boolean
 }
 
@@ -44,7 +47,7 @@ export class Sealer {
     return this.#bytes
   }
 
-  /** SHA-256 (hex) of the data so far. */
+  /** The SHA-256 (hex) of all bytes added so far. */
   get sha256(): string {
     return this.#hash.copy().digest('hex')
   }

@@ -30,7 +30,10 @@ interface UploadContext {
   readonly id: string
   readonly label: Label
   readonly options: UploadOptions
-  /** The compression for a new stream. A copied archive keeps its original compression. */
+  /**
+   * The compression to use for a new archive. An archive that is copied from another destination keeps its original
+   * compression.
+   */
   readonly compression: Compression
 }
 
@@ -40,8 +43,8 @@ interface Pending extends Draft, Checksums {
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
   /**
-   * Checksums of the file that lists the archive's contents. Undefined until that list is complete, which for a copied
-   * archive is only after verification.
+   * Checksums of the archive's file list. Undefined until that list is complete. For a copied archive, the list is
+   * completed during verification.
    */
   readonly fileList?: Checksums | undefined
 }
@@ -77,10 +80,16 @@ function uploadTo(context: UploadContext): Upload {
   let pending: Pending | undefined
   let list: FileListWriter | undefined
   let listFile = `${id}.files.gz${UNFINISHED}`
-  /** The name of a partly copied archive that is kept, so that a later attempt can resume the copy. */
+  /**
+   * The file name of a partly copied archive. Cleanup leaves this file in place, so that a later attempt can resume the
+   * copy.
+   */
   let resumable: string | undefined
 
-  /** Chooses the name of the archive, and starts its file list unless it is a guest backup. */
+  /**
+   * Chooses the file name for a new backup archive. Also starts writing the archive's file list, except for guest
+   * backups, which have none.
+   */
   function start(format: string, compression: Compression, isOpaque: boolean): Async<Draft> {
     if (!FORMAT.test(format))
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
@@ -109,7 +118,8 @@ function uploadTo(context: UploadContext): Upload {
       const draft = yield* start(source.format, source.compression, isOpaque)
       const unfinished = `${draft.archive}${UNFINISHED}`
       resumable = unfinished
-      // An earlier attempt may have been interrupted between renaming the archive and renaming the manifest.
+      // An interrupted attempt may have left the archive under its final name, but without a manifest. Mark that
+      // archive as unfinished again, so that the copy can resume.
       yield* tryInFolder(at, 'write to', () => {
         const isOrphan = folder.stat(`${id}.json`) === undefined && folder.stat(draft.archive)?.isFile() === true
         if (isOrphan) folder.rename(draft.archive, unfinished)
@@ -131,8 +141,8 @@ function uploadTo(context: UploadContext): Upload {
   }
 
   /**
-   * Gives up on resuming a partial copy if its data is wrong or the disk is full. On a full disk, keeping it would only
-   * take space from other copies.
+   * Marks a partly copied archive for deletion if its data is wrong or the disk is full. On a full disk, keeping it for
+   * a retry would only take space from other copies.
    */
   function stopResumingAfter({kind}: Failure): void {
     if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
@@ -155,7 +165,7 @@ function uploadTo(context: UploadContext): Upload {
 
     async close() {
       await list?.close().catch(() => {})
-      // A failed cleanup is harmless, because the next upload removes the files.
+      // Ignore a failure to delete the unfinished files, because the next upload deletes them.
       await tryInFolder(at, 'write to', () =>
         folder.closeAfter(() => {
           const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
@@ -206,8 +216,8 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
 
   const replaced = options.replaces?.id
   if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
-  // Remove leftover files with this ID. The backup that was replaced may have used another compression, and therefore
-  // another file extension.
+  // Remove any other files with this backup's ID. A replaced backup may have used a different compression, and so a
+  // different file extension.
   for (const name of folder.names()) if (name.startsWith(`${id}.`) && !files.includes(name)) folder.remove(name)
   return listedFrom(folder, {...manifest, trust: key === undefined ? 'unsigned' : 'signed'}, at.disk.medium)
 }

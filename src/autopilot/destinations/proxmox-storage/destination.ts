@@ -19,7 +19,8 @@ export const proxmoxStorage: DestinationKind = {
 }
 
 function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
-  // This destination may stay open for hours, so cache the cluster's responses only within one batch of operations.
+  // Cache the cluster's responses only within one batch of operations. This destination object may be in use for hours,
+  // so a longer-lived cache would become stale.
   const context = (batch?: object): StorageContext => ({...opened, reads: ClusterReads.of(opened.pve, batch)})
   return {
     accepts: ['native'],

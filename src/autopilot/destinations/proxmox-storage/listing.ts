@@ -23,7 +23,10 @@ import {
 
 /** Where the backups of a service are expected. */
 interface Location {
-  /** The guest of the service. Undefined if it was deleted; its storage and VMID may then be unknown too. */
+  /**
+   * The service's guest. Undefined if the guest was deleted. In that case, its backup storage and VMID may be unknown
+   * too.
+   */
   readonly guest: Guest | undefined
   readonly storage: string | undefined
   readonly vmid: number | undefined
@@ -38,11 +41,11 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const location = yield* locate(context, known)
     const {guest, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
-    // If the guest has no backups, also list those with the same service name but another VMID. After losing the guest
-    // or the state database, they may be the only backups left.
+    // If the guest has no backups, also list backups with the same service name but a different VMID. They may be the
+    // only ones left after the guest or the state database was lost.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
-    // Search all storages for backups only when listing the primary destination. A copy destination would mistake the
-    // original backups for its copies.
+    // Search the other storages only on behalf of the primary destination. For a copy destination, the search would
+    // find the original backups and mistake them for copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
     const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
@@ -72,7 +75,7 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // The storage for a deleted guest may be unknown, because it can depend on the guest's node. For the primary
+    // The backup storage can depend on the guest's node, so it may be unknown for a deleted guest. For the primary
     // destination, that is not an error.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
@@ -111,8 +114,8 @@ function listExpected(
     const [type] = guestSelector(context.service)
     const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
     const volumes = markedVolumes(context, backups)
-    // A migrated guest leaves its backups on its former node. Other nodes can be ignored only if the records show
-    // that no backup is there.
+    // Fail if a node's backups cannot be listed, because a migrated guest leaves its backups on its former node. If all
+    // recorded backups were found, only the guest's current node has to respond.
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))
@@ -135,8 +138,8 @@ function listExpected(
 }
 
 /**
- * Fails if a deployed autopilot may not see the backups of a VMID. Proxmox VE hides backups from logins without
- * privileges on the guest, and removes those privileges when the guest is deleted.
+ * Fails with `permission` if the deployed autopilot lacks the privileges to list the backups of a VMID. Proxmox VE
+ * shows backups only to users with privileges on the guest. It removes those privileges when the guest is deleted.
  */
 function checkVisible({autopilot, reads, service}: StorageContext, storage: string, vmid: number): Async<void> {
   return safeTry(async function* () {

@@ -21,8 +21,8 @@ export interface Ownership {
 }
 
 /**
- * Maximum number of backups whose guest configuration is read in one listing, to check which guest they belong to. The
- * next listing checks the rest.
+ * Limits how many backups have their guest configuration read each time backups are listed. The configuration shows
+ * which guest a backup belongs to. The remaining backups are checked the next time.
  */
 const MAX_CONFIG_READS = 32
 
@@ -41,8 +41,9 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // Recognize this installation's backups by the run ID in their notes. Reject an ID that is already recorded, because
-  // a run makes only one backup per storage, so the notes must have been copied. Reject all if the guest was deleted.
+  // A backup belongs to this installation if its notes contain the ID of one of our runs. There are two exceptions. If
+  // the guest was deleted, no notes are trusted. If the run already has a recorded backup, the notes must have been
+  // copied, because a run makes only one backup per storage.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -56,8 +57,8 @@ export async function ownershipOf(
 }
 
 /**
- * Returns a configuration that identifies the service's guest, for comparison with unrecognized backups. Prefers the
- * one in a known backup, because the VMID may now belong to another guest.
+ * Returns the configuration of the service's guest, which is used to decide whether unknown backups belong to that
+ * guest. It is read from a known backup if possible, because the VMID may now belong to another guest.
  */
 async function referenceConfig(
   context: StorageContext,

@@ -40,7 +40,7 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)
     if ((yield* findVolume(context, probe)) !== undefined)
-      return fail('conflict', `cannot test deletion: ${probe} is a real backup, and the test could delete it`)
+      return fail('conflict', `cannot test deletion protection: the test could delete the real backup ${probe}`)
 
     const upid = yield* pve.repository(BackupRepository).delete(volume.node, volume.storage, probe)
     const task =

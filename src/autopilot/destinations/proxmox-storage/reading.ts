@@ -204,8 +204,8 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
       sink(counted(chunks)),
     )
     if (read.isErr()) {
-      // A modified archive usually fails to decompress before its checksum is known. Compute the checksum separately to
-      // find out whether that was the cause.
+      // If reading the archive failed, compute its checksum separately to see whether it was modified. A modified
+      // archive usually fails to decompress before the checksum is complete.
       const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
       const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
       const isChanged = actual !== undefined && actual !== receipt.checksum
@@ -213,7 +213,7 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
     }
 
     if (read.value !== receipt.checksum) return err(reportDamage(reading, wrongChecksum(receipt)))
-    // The file may have been replaced since it was listed.
+    // Check the archive's size again, because the file may have been replaced since the backups were listed.
     const isMeasured = filter.kind === 'from' && isComplete && volume.sizeBytes !== undefined
     if (isMeasured && filter.start + receivedBytes !== receipt.sizeBytes)
       return err(reportDamage(reading, wrongSize(receipt, filter.start + receivedBytes)))

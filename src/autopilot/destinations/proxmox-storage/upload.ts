@@ -28,7 +28,10 @@ import {
   type StorageContext,
 } from './volumes.js'
 
-/** Maximum number of vzdump attempts. An attempt makes no backup if another backup of the guest is already running. */
+/**
+ * Maximum number of times to run vzdump for one backup. It has to be repeated if another backup of the guest was
+ * already running.
+ */
 const MAX_ATTEMPTS = 3
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
 
@@ -131,12 +134,16 @@ async function requestOf({destination, reads, service}: StorageContext, {run, st
     mode: 'snapshot',
     compress: COMPRESSION[destination.backup.compression],
     'notes-template': destination.isPrimary ? notes : `${notes} copy on ${storage}`,
-    // Turn off the server's pruning. The autopilot prunes only after it has checked the new backup.
+    // Turn off Proxmox VE's own pruning of old backups. The autopilot prunes them only after it has checked the new
+    // backup.
     ...((await reads.mayKeepAll(storage)) && {remove: false}),
   }
 }
 
-/** Waits for running backups of the guest, because one may belong to this run. Returns the warnings of those tasks. */
+/**
+ * Waits for the guest's running vzdump tasks, because one of them may already be making the requested backup. Returns
+ * the warnings of those tasks.
+ */
 function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump): Async<string[]> {
   return safeTry(async function* () {
     const tasks = yield* pve.repository(TaskRepository).list(guest.node, {type: 'vzdump', vmid: guest.vmid})

@@ -123,7 +123,10 @@ export function failedVerification({verified, volume}: Backup): Damage | undefin
   return verified === false ? {message: `backup ${volume} failed its verification on the backup server`} : undefined
 }
 
-/** Converts a backup volume to a listing entry, without checking which guest it belongs to. */
+/**
+ * Converts a Proxmox backup volume to an entry in the list of backups. Does not check which guest the backup belongs
+ * to.
+ */
 export async function listedOf(context: StorageContext, volume: MarkedVolume): Promise<Omit<Listed, 'isAuthentic'>> {
   const {run, sizeBytes = 0, time} = volume
   const damage = failedVerification(volume)
@@ -137,8 +140,8 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Identify a backup by its file name and notes. This detects two storages that mount the same share. A real copy has
-  // different notes, because they include the storage name.
+  // Identify a backup by its file name and notes, in order to detect two storages that mount the same network share. A
+  // real copy has different notes, because the notes include the storage name.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A sync job preserves the name and notes of a backup, so only the datastore distinguishes the copy from the
   // original.

@@ -14,7 +14,10 @@ import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checke
  */
 const MAX_LISTING_BYTES = 2e10
 
-/** The event that triggered a verification of a local restic repository's changed files. */
+/**
+ * The reason for verifying the changed files of a local restic repository: backups are being listed, a prune has run,
+ * or a routine check is due.
+ */
 type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
@@ -69,7 +72,8 @@ export function check(checked: CheckedRepository, data: Selection, isUrgent = fa
     }
 
     memory.recordDamage(cause)
-    // This check read only part of the repository, so search all files for the damage that was found earlier.
+    // If the repository was already known to be damaged, verify all of its files. This `restic check` read only part of
+    // the data, and may have missed that damage.
     const earlier = hadDamage && data !== 'all' ? yield* folder.findDamaged(yield* folder.scan()) : []
     yield* repair(checked, folder, [...earlier, ...(yield* damagedFiles(folder, stderr))])
     memory.damage = 'no'
@@ -102,12 +106,12 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
       return ok([])
     }
 
-    // Ignore restic's snapshot files when looking for deleted files. restic deletes one in every backup, when the
-    // snapshot's tags are changed.
+    // Ignore restic's snapshot files when checking the repository for deleted files. Every backup deletes one such
+    // file, because restic replaces it when the snapshot's tags change.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // Count overwritten files as still present. They have a new ctime, so they would otherwise be mistaken for deleted
-    // files.
+    // Count overwritten repository files as still present. Their new ctime would otherwise exclude them from the count,
+    // as if they had been deleted.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -117,8 +121,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     else if (mayBeRestored) yield* repair(checked, folder, [])
 
     const newest = files.reduce((latest, {changedAt}) => Math.max(latest, Math.ceil(changedAt)), 0)
-    // Count the files again, because a repair may have removed some. With the old count, the next scan would assume
-    // that files were deleted and check the repository again.
+    // Count the repository's files again, because a repair may have removed some. Otherwise, the next scan would take
+    // the lower count as a sign of damage and check the repository again.
     const remaining = (yield* folder.scan()).filter((file) => file.kind !== 'snapshots' && file.changedAt <= newest)
     memory.lastScan = {readUntil: newest, fileCount: remaining.length}
     checked.unread = undefined

@@ -39,8 +39,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
 
     const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
-      // restic does not say which of the two repositories is damaged. Read the original to find out, which also records
-      // any damage.
+      // When a copy fails on damaged data, restic does not say whether the source or the target repository is at fault.
+      // Read the source backup to find out. That also records any damage.
       const {message} = copied.error
       if (stream !== undefined && (UNREADABLE.test(message) || GONE.test(message))) yield* stream.read(drain)
       return err(copied.error)

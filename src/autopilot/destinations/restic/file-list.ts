@@ -32,7 +32,8 @@ const changeSchema = z.object({path: z.string(), modifier: z.string()})
 const verboseSchema = z.object({action: z.string(), item: z.string()})
 
 /**
- * Entries are compressed in batches of this size, because each write to a compressor is a round trip to another thread.
+ * File list entries are compressed in batches of this size, because each write to a compressor is a round trip to
+ * another thread.
  */
 const BATCH_SIZE = 1000
 
@@ -138,7 +139,7 @@ export class PackedEntries {
     this.files += Number(entry.type === 'file')
     this.bytes += entry.sizeBytes ?? 0
     if (this.#last.push(entry) < BATCH_SIZE) return
-    // Copy the result, because zlib returns a slice that would keep a larger buffer alive.
+    // Copy the compressed bytes, because zlib returns a slice of a larger buffer that could otherwise not be freed.
     this.#blocks.push(Buffer.from(deflateRawSync(JSON.stringify(this.#last), {level: 1})))
     this.#last = []
   }

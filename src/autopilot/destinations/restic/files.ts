@@ -56,7 +56,7 @@ const nodeSchema = z.object({
 
 type OnFile = (entry: SnapshotEntry, take: Take | undefined) => Promise<void>
 
-/** Runs restic on one snapshot. */
+/** The restic commands that read one snapshot. */
 interface Commands {
   find(pattern: string, sink: Sink): Async<void>
   /** Runs `restic dump`, which outputs a directory as an archive, and a regular file as its plain contents. */

@@ -61,7 +61,7 @@ export class RepositoryFolder {
     return SharedFolder.open(this.root, ...this.subfolders, ...subfolders)?.closeAfter(use)
   }
 
-  /** Like `within`, but creates the folder. */
+  /** Opens the repository's folder or a subfolder, and creates it if it does not exist. */
   creating<T>(subfolders: readonly string[], use: (folder: SharedFolder) => T): T {
     return SharedFolder.create(this.root, ...this.subfolders, ...subfolders).closeAfter(use)
   }
@@ -71,8 +71,8 @@ export class RepositoryFolder {
   }
 
   /**
-   * False if the repository's disk is full or read-only. Restores must still work then, because Linux remounts a
-   * failing disk read-only.
+   * False if the repository's disk is full or read-only. Restores must work even then, because Linux remounts a failing
+   * disk as read-only.
    */
   isWritable(): boolean {
     try {

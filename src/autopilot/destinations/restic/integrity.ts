@@ -32,8 +32,8 @@ export class Integrity {
   }
 
   /**
-   * The store for the list of damaged snapshots. A local repository keeps the list in its own folder, where it survives
-   * the loss of the state database.
+   * Where the list of damaged snapshots is saved. A local repository keeps the list in its own folder, so that the list
+   * survives the loss of the state database.
    */
   get #ledger(): Pick<CheckHistory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
     return this.#checked.repository.folder ?? this.#checked.memory
@@ -44,7 +44,7 @@ export class Integrity {
     return this.#checked.memory.damageCount
   }
 
-  /** Returns a function that reports the known damage of a snapshot. */
+  /** Returns a function that looks up whether a restic snapshot is known to be damaged, and how. */
   damageOf(): (id: string) => Damage | undefined {
     const {memory, unread} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
@@ -61,19 +61,19 @@ export class Integrity {
   }
 
   /**
-   * Records that a snapshot could not be read. It does not repair the repository yet, because a repair removes damaged
-   * packs that a second restore attempt may still need.
+   * Records that a restic snapshot could not be read. The repository is not repaired yet, because a repair removes
+   * damaged pack files, which a second restore attempt may still need.
    */
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
-    // Do not record new damage if known damage already explains the failed read. Recording it would make the next check
-    // download the entire remote repository.
+    // If a remote repository is already known to be damaged, do not record this read error as new damage. Otherwise,
+    // the next check would download the entire repository.
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // On a read-only disk, the list of damaged snapshots cannot be written. All snapshots then count as possibly
-    // damaged.
+    // Add the snapshot to the list of damaged snapshots. On a read-only disk this list cannot be saved, so all
+    // snapshots count as possibly damaged.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
@@ -128,8 +128,8 @@ export class Integrity {
   }
 
   /**
-   * Checks that the repository still has all the data of a snapshot. A damaged snapshot becomes intact again if a later
-   * backup stores the lost data.
+   * Checks that the restic repository still has all the data of a snapshot. This can also clear earlier damage, because
+   * a later backup may have stored the lost data again.
    */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
@@ -141,8 +141,8 @@ export class Integrity {
         if (found === 'deleted') return ok(deletedSnapshotDamage(id))
         const damaged = ledger.damagedSnapshots()
         if (found === 'complete') {
-          // Mark a snapshot as intact again only after the repository was repaired. Before that, the index still lists
-          // data in damaged packs, so the snapshot only looks complete.
+          // Mark a snapshot as intact again only after the repository was repaired. Until then, restic's index still
+          // lists the data in damaged pack files, so a damaged snapshot can look complete.
           if (memory.damage === 'no' && damaged.delete(id)) ledger.setDamagedSnapshots(damaged)
           return ok(undefined)
         }
@@ -202,8 +202,8 @@ export class Integrity {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Skip checking the new snapshot if the remote repository is already known to be damaged, because a failed check
-    // would discard the snapshot. `requireIntact` reports the damage instead.
+    // Do not verify the new snapshot if the remote repository is already known to be damaged. The verification could
+    // fail, and the snapshot would then be discarded. `requireIntact` reports the damage instead.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -230,9 +230,9 @@ export class Integrity {
   }
 
   /**
-   * Runs `restic check` with data verification, at most once per instance. Without reading the data, restic would miss
-   * damaged packs. Afterwards, verifies the repository files that have changed.
-   * @param depth `full` reads all data; `routine` reads only the share that is due today
+   * Runs `restic check`, and then verifies any repository files that have changed. The check reads the stored data,
+   * because restic would otherwise miss damaged pack files. Repeated calls reuse its result.
+   * @param depth `full` reads all data; `routine` reads only today's portion
    */
   #check(depth: 'full' | 'routine'): Async<void> {
     const checked = this.#checked

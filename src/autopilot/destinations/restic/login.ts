@@ -137,11 +137,14 @@ function copyInside(folder: RepositoryFolder, password: string): void {
   try {
     folder.within([], (repository) => repository.createText(PASSWORD_INSIDE, `${password}\n`))
   } catch {
-    // Ignore the error, because the disk may be full or read-only.
+    // This extra copy of the repository password is optional, and the disk may be full or read-only.
   }
 }
 
-/** True if a folder is a mount point. A password file next to it would be on another disk than the repository. */
+/**
+ * True if a folder is a mount point. In that case, a password file stored beside the repository folder would end up on
+ * a different disk.
+ */
 function isMountPoint(folder: string): boolean {
   const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)
   const own = device(folder)

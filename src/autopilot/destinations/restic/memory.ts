@@ -13,7 +13,8 @@ const idsSchema = z.array(z.string())
 const damagedPacksSchema = z.array(z.object({id: z.string(), isForged: z.optional(z.literal(true))}))
 
 /**
- * A damaged pack in a remote repository. A forged pack has the right checksum, but its data does not match the index.
+ * A damaged pack file in a remote restic repository. It counts as forged if its checksum is correct but its data does
+ * not match the repository's index.
  */
 export type DamagedPack = z.infer<typeof damagedPacksSchema>[number]
 
@@ -27,7 +28,7 @@ export function stateKey(address: string): string {
   return `restic ${createHash('sha256').update(address).digest('hex')}`
 }
 
-/** The stored results of earlier checks of a repository. */
+/** The stored results of earlier integrity checks of a restic repository. */
 export class CheckHistory {
   constructor(
     private readonly state: Store,
@@ -48,7 +49,7 @@ export class CheckHistory {
     if (value !== this.damage) this.state.setRootId(`${this.key} damaged`, value)
   }
 
-  /** The message of the check or read that found the damage. */
+  /** The error message that revealed the damage to the restic repository. */
   get cause(): string {
     return this.state.rootId(`${this.key} cause`) ?? 'a repository check found errors'
   }
@@ -79,7 +80,10 @@ export class CheckHistory {
     if (isLocated) this.damagedPacks = packs
   }
 
-  /** The damaged packs of a remote repository; undefined if only a complete read can find them. */
+  /**
+   * The damaged pack files of a remote restic repository. Undefined if there is damage, but finding it requires reading
+   * the whole repository.
+   */
   get damagedPacks(): readonly DamagedPack[] | undefined {
     return this.damage === 'no' ? [] : this.#read('damaged packs', damagedPacksSchema)
   }
@@ -107,8 +111,8 @@ export class CheckHistory {
   }
 
   /**
-   * Returns the packs that have not been verified since their upload. Packs that existed before the repository was
-   * first listed are skipped, because the daily partial checks cover them.
+   * Returns the restic pack files that have not been verified since their upload. Packs that already existed when the
+   * autopilot first saw the repository are skipped, because the daily checks verify those gradually.
    */
   unreadPacks(ids: readonly string[]): string[] {
     const read = this.#read('packs', idsSchema)
@@ -134,7 +138,7 @@ export class CheckHistory {
     this.#write('rotation', rotation)
   }
 
-  /** The last day on which the routine check finished, in days since 1970. */
+  /** The day on which the daily repository check last finished, in days since 1970. */
   get checkDay(): number | undefined {
     return this.state.lastTime(`${this.key} day`)
   }

@@ -53,7 +53,7 @@ export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefi
   }
 }
 
-/** Returns the abbreviated IDs of the files and snapshots that a message mentions. */
+/** Returns the short IDs of the repository files and snapshots that a message from restic mentions. */
 export function shortIdsIn(text: string): Set<string> {
   return new Set(text.match(/\b[\da-f]{8,64}\b/g)?.map((id) => shortId(id)))
 }

@@ -30,7 +30,10 @@ class Repositories {
   readonly opened = new Map<string, OpenRepository>()
   readonly #queues = new Map<string, Queue>()
 
-  /** Returns the queue for creating a repository. Services run in parallel, and only one of them may create it. */
+  /**
+   * Returns the queue that serializes attempts to create a restic repository. Services are backed up in parallel, and
+   * only one of them may create it.
+   */
   queueOf(address: string): Queue {
     const queue = this.#queues.get(address) ?? new Queue()
     this.#queues.set(address, queue)

@@ -19,7 +19,7 @@ export interface ResticSnapshot extends Snapshot {
   readonly restic: Restic
 }
 
-/** A snapshot that is about to be read. */
+/** A restic snapshot that is about to be read, together with its repository. */
 export interface SnapshotRead extends OpenRepository {
   readonly record: SnapshotRecord
   readonly service: string

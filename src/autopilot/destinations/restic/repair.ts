@@ -25,14 +25,17 @@ const MAX_SEARCHED_PACKS = 100
 const CHECK_VARIABLES = {GOGC: '100'}
 const statsSchema = z.object({total_size: z.number()})
 
-/** A repository with the results of its checks. */
+/** A restic repository, together with the results of its integrity checks. */
 export interface CheckedRepository {
   readonly repository: Repository
   readonly destination: DestinationSettings
   readonly memory: CheckHistory
   /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
-  /** The message to show if too many repository files have changed to verify them while listing backups. */
+  /**
+   * A message saying that verification is postponed to the next backup. Set if too much repository data has changed to
+   * verify it while listing backups.
+   */
   unread?: string | undefined
   /** True if this process has checked the repository, and the latest check found no snapshot with missing data. */
   isComplete?: boolean
@@ -96,7 +99,8 @@ export function completeness({cache, repository}: CheckedRepository, id: string)
     const options = repository.folder === undefined ? [cache.option] : []
     const args = ['stats', '--json', '--mode', 'raw-data', ...options, id]
     const {failure: failed, stdout} = yield* repository.restic.attempt(args)
-    // restic reports the size 0 for an unknown ID, whereas an existing snapshot has at least its root directory.
+    // `restic stats` reports a size of 0 for a snapshot that does not exist. An existing snapshot is never that small,
+    // because it has at least a root directory.
     if (failed === undefined)
       return ok<Completeness>(parseJson(stdout, statsSchema)?.total_size === 0 ? 'deleted' : 'complete')
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
@@ -115,7 +119,8 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
     const files = yield* folder.scan()
     const mentioned = shortIdsIn(report)
     const confirmed = yield* folder.findDamaged(files.filter(({id}) => mentioned.has(shortId(id))))
-    // If any file is damaged, verify all files, because the disk may have damaged others too.
+    // Once one repository file is confirmed as damaged, verify all the others, because the disk may have damaged them
+    // too.
     const damaged = confirmed.length === 0 ? [] : yield* folder.findDamaged(files)
     const forged = forgedPacks(report)
     return ok([...damaged, ...files.filter(({id, kind}) => kind === 'data' && forged.has(shortId(id)))])
@@ -139,8 +144,8 @@ export function repair(
     yield* folder.setAside(damaged.filter(({kind}) => kind !== 'data'))
     if (packs.length > 0 && (await canSalvage(repository))) {
       if (damaged.some(({kind}) => kind === 'index')) yield* repository.rebuildIndex()
-      // Saving the intact data of damaged packs can fail on a full disk or a bad sector. Ignore that: the entire packs
-      // are then moved out of the repository.
+      // Try to rescue the intact data from the damaged pack files. Ignore a failure, such as a full disk or a bad
+      // sector, because the packs are moved out of the repository either way.
       await salvage(repository, packs, folder.damagedPath)
     }
 
@@ -177,8 +182,8 @@ export function incompleteSnapshots(checked: CheckedRepository): Async<string[]>
 }
 
 /**
- * Returns the snapshots that use damaged packs, without changing the repository. Returns none if restic cannot tell.
- * Fails like `Restic.attempt`.
+ * Returns the IDs of the snapshots that have data in the damaged pack files. Does not change the repository. Returns an
+ * empty list if restic cannot determine them. Fails like `Restic.attempt`.
  */
 export function snapshotsUsing(repository: Repository, damaged: readonly StoredFile[]): Async<string[]> {
   return safeTry(async function* () {
@@ -187,8 +192,8 @@ export function snapshotsUsing(repository: Repository, damaged: readonly StoredF
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // Discard the result if `restic find` reports data that belongs to other packs. The damaged file was then
-    // overwritten with a different pack, so restic has searched for the wrong data.
+    // A damaged pack file may have been overwritten with the contents of another pack. `restic find` then searches for
+    // the wrong data, so discard its result if it mentions any other pack.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

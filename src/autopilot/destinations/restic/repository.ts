@@ -21,7 +21,7 @@ const MIN_REPACK_BYTES = 2 ** 20
 const READ_CONFIG = ['cat', '--no-lock', 'config']
 const configSchema = z.object({id: idSchema})
 
-/** The ctime of each snapshot file, by its ID. */
+/** Maps the ID of each restic snapshot to the ctime of its file in the repository. */
 type SnapshotFiles = ReadonlyMap<string, number>
 
 /** The location of a restic repository. */
@@ -41,7 +41,10 @@ export class Repository {
   readonly folder: RepositoryFolder | undefined
   #canLock: Promise<boolean> | undefined
   #snapshots: readonly SnapshotRecord[] | undefined
-  /** The ctime of each snapshot file in a local repository, as of the time when the snapshot list was cached. */
+  /**
+   * The ctime that each snapshot file of a local repository had when the snapshot list was cached. Used to notice that
+   * the cache is outdated.
+   */
   #files = new Map<string, number>()
   readonly #batches = new WeakSet<object>()
   readonly #listings = new Queue()
@@ -86,8 +89,8 @@ export class Repository {
   }
 
   /**
-   * Assumes that the repository's credentials allow writing, instead of testing that. The test is pointless before a
-   * write, which would fail anyway with read-only credentials.
+   * Skips the test of whether the restic repository is writable. Call this before writing to it, because the write
+   * itself fails if the credentials are read-only.
    */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
@@ -128,9 +131,10 @@ export class Repository {
   }
 
   /**
-   * Replaces the tags of a snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
-   * The new snapshot is not verified, and anyone with write access to a local repository could have replaced it. So the
-   * caller must record the expected signature together with the new ID.
+   * Replaces the tags of a restic snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
+   *
+   * The new snapshot is not verified, so anyone who can write to a local repository could have swapped it. To detect
+   * that later, the caller must record the expected signature with the new ID.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
@@ -202,7 +206,7 @@ export class Repository {
    */
   gone(found: 'another one' | 'none'): Failure {
     const current = found === 'none' ? 'no repository' : 'a different repository'
-    return failure('refused', `the repository of earlier backups is gone: ${current} is at its address now`, {
+    return failure('refused', `the repository with the earlier backups is gone: ${current} was found at its address`, {
       hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
@@ -265,7 +269,10 @@ export function readSnapshots(restic: Restic, options: readonly string[] = []): 
   })
 }
 
-/** Returns the newest snapshot file, or undefined if the filesystem's timestamps are too coarse to tell. */
+/**
+ * Returns the ID of the restic snapshot whose file was written last. Returns undefined if the filesystem's timestamps
+ * are too coarse to tell.
+ */
 function newestFile(files: SnapshotFiles): string | undefined {
   const [newest, second] = [...files].sort(([, a], [, b]) => b - a)
   return newest?.[1] === second?.[1] ? undefined : newest?.[0]

@@ -63,9 +63,12 @@ export interface RunOptions {
   readonly variables?: Login
   readonly cwd?: string
   readonly stallMs?: number
-  /** Fails instead of waiting for a lock. Set it when a user is waiting. */
+  /**
+   * If true, the restic command fails instead of waiting for a locked repository. Set this when a user is waiting for
+   * the result.
+   */
   readonly isUrgent?: boolean
-  /** Receives each line of the output, which is then not collected. */
+  /** Called with each line of restic's output. If this is set, the output is not collected in the result. */
   readonly onLine?: (line: string) => void
   /**
    * Writes restic's stdin, and returns true if all input was written. Called again if the command is retried because
@@ -87,7 +90,10 @@ export interface ResticContext {
   readonly login: Login
   readonly programs: Programs
   readonly clock: Clock
-  /** If true, commands that delete are refused, and incomplete input never becomes a snapshot. */
+  /**
+   * True for an immutable repository. restic commands that delete files are then refused, and a backup whose input
+   * breaks off is never saved as a snapshot.
+   */
   readonly isImmutable: boolean
   /** False if restic cannot create a lock file, for example on a read-only disk. */
   canLock(): Promise<boolean>
@@ -126,8 +132,9 @@ export class Restic {
   }
 
   /**
-   * Like `run`, but returns the failure of restic in the outcome, so that the caller can inspect everything it printed.
-   * Still fails with `refused` for a forbidden deletion.
+   * Runs a restic command like the `run` method, but a restic error is returned as part of the result. The caller can
+   * then inspect all of restic's output. Still fails with `refused` if the command would delete from an immutable
+   * repository.
    */
   attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
     const {isImmutable, programs} = this.context
@@ -164,7 +171,7 @@ export class Restic {
       const failed = result.value.failure
       if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message))
         return ok({...result.value, failure: this.context.explain(failed, args[0])})
-      // `unlock` removes only the locks of dead processes.
+      // Running `restic unlock` is safe, because it removes only stale locks.
       const unlocked = await this.run(['unlock'])
       if (unlocked.isErr()) return err(unlocked.error)
       await this.context.clock.sleep(LOCK_PAUSE_MS)
@@ -223,7 +230,7 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
   }
 
-  // Start the consumer of the output only once the first bytes arrive, so that the command can still be retried if the
+  // Do not pass restic's output on until its first bytes arrive. Until then, the command can still be retried if the
   // repository is locked.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()

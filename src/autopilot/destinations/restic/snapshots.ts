@@ -17,7 +17,7 @@ export const snapshotSchema = z.object({
   hostname: z.optional(z.string()),
   tags: z.optional(z.array(z.string())),
   paths: z.array(z.string()),
-  /** Set if restic has derived this snapshot from another one. */
+  /** The ID of the original snapshot, if restic created this one by copying or modifying it. */
   original: z.optional(z.string()),
   /** Statistics of the backup. Available since restic 0.17. */
   summary: z.optional(z.object({total_bytes_processed: z.int()})),
@@ -149,8 +149,8 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 }
 
 /**
- * Signs the tags of a snapshot before it is uploaded. Such a signature cannot cover the snapshot's contents, so
- * `isContested` checks that it was not reused.
+ * Signs the tags of a restic snapshot before it is uploaded. This signature cannot cover the snapshot's contents, so an
+ * attacker could reuse it for another snapshot. `isContested` detects that.
  */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
@@ -182,7 +182,7 @@ export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): 
 }
 
 /**
- * True if a snapshot differs from the one that this installation stored.
+ * True if a restic snapshot was modified or replaced after this installation stored it.
  * @param known the metadata that was recorded for this snapshot ID
  */
 export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined, known: Receipt | undefined): boolean {
@@ -203,7 +203,8 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
   // `restic snapshots` sorts the paths by their bytes, but the stored snapshot has them in their original order.
   const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
   const fields = {hostname, paths: sorted, tags: tags.toSorted()}
-  // restic chooses the format of the time, so a signature made in advance must use a normalized time.
+  // If a snapshot is signed before its upload, sign its time as a number, because restic may store the time in a
+  // different text format.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
 }
@@ -245,7 +246,7 @@ function plainTags(values: Readonly<Record<string, boolean | number | string | u
   return Object.entries(defined(values)).map(([name, value]) => `${name}=${String(value).replaceAll(/[,\0]/g, '_')}`)
 }
 
-/** Stores any JSON value in the tags `name`, `name.1`, `name.2` and so on. */
+/** Compresses a JSON value and splits it into restic snapshot tags, named `name`, `name.1`, `name.2` and so on. */
 function packedTags(name: string, value: unknown): string[] {
   if (value === undefined) return []
   const text = deflateRawSync(JSON.stringify(value)).toString('base64url')

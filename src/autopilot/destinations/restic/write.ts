@@ -54,13 +54,13 @@ export interface WriteContext {
   readonly service: string
   readonly label: Label
   readonly fileLists: FileListCache
-  /** Options for every command that uploads data. */
+  /** Command-line options for every restic command that uploads data. */
   readonly transferOptions: readonly string[]
-  /** Collects the IDs of the snapshots that were created, so that they can be removed after a failure. */
+  /** Collects the IDs of new restic snapshots, so that they can be removed if the backup fails. */
   readonly uncommitted: Set<string>
   /**
-   * The tags to give the snapshot right away, if they cannot be changed later. If absent, the snapshot is tagged as
-   * unfinished at first.
+   * The final tags of the new restic snapshot, for repositories in which tags cannot be changed later. If absent, the
+   * snapshot is first tagged as unfinished.
    */
   readonly finalTags?: readonly string[]
 }
@@ -139,7 +139,10 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
   })
 }
 
-/** Stores a stream as a single file. Fails with `check-failed` if a tar archive is truncated. */
+/**
+ * Stores a stream in a new restic snapshot, as a single file. Fails with `check-failed` if the stream is a truncated
+ * tar archive.
+ */
 export function writeStream(writing: WriteContext, stream: Stream): Async<Draft> {
   return safeTry(async function* () {
     let transfer: Transfer | undefined
@@ -152,8 +155,8 @@ export function writeStream(writing: WriteContext, stream: Stream): Async<Draft>
       feed,
     })
     if (transfer === undefined) return fail('unexpected', 'restic backup did not start')
-    // If restic exited early, report its error instead of the resulting broken pipe. Otherwise, report any error from
-    // reading the data first.
+    // If restic exited early, report its error instead of the resulting broken pipe. In all other cases, an error from
+    // reading the source data takes precedence.
     if (transfer.isCutOff && outcome.failure !== undefined) return err(outcome.failure)
     const warnings = yield* transfer.result
     if (transfer.defect !== undefined)
@@ -237,7 +240,8 @@ function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories
   if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES)
     return false
-  // Names that are not UTF-8 cannot be passed back to restic.
+  // Directory names that are not valid UTF-8 cannot be passed to restic as arguments, so they require a full listing of
+  // the snapshot.
   return [...changedDirectories].every((directory) => directory !== '' && !directory.includes('\uFFFD'))
 }
 

@@ -13,7 +13,7 @@ export interface Context {
   readonly esxi: Esxi
 }
 
-/** One session for each host, shared by all of its services. */
+/** Keeps one API session per ESXi host, which all services on that host share. */
 class Sessions {
   readonly #sessions = new Map<string, Session>()
 

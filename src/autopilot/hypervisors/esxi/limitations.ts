@@ -49,7 +49,7 @@ function ofFreeLicense({isRunning}: Vm): Limitation[] {
     ),
     limitation(
       'restore',
-      'backups cannot be restored to the host',
+      'backups cannot be restored directly to this ESXi host',
       'Restore with --to DIR, and upload the files to the ESXi host',
     ),
     limitation('restore-test', 'restore tests do not work', 'Set restore_testing: {enabled: false} for this service'),

@@ -27,7 +27,7 @@ export function rollbackPoints(context: Context): RollbackProvider {
       withSnapshots((vm, snapshots) => {
         const point = pointOf(run)
         if (snapshots.some(({name}) => name === point.id)) return okAsync(point)
-        const description = 'The state before an update. The homelab autopilot removes this snapshot.'
+        const description = 'The state of this VM before an update. The homelab autopilot removes this snapshot.'
         return createSnapshot(esxi, vm, {name: point.id, description, quiesce: false})
           .map(() => point)
           .mapErr((failed) => (isLicenseRestriction(failed) ? {...failed, hint: WITHOUT_SNAPSHOT} : failed))

@@ -6,7 +6,10 @@ import {attribute, childrenOf, find, findAll} from './xml.js'
 
 /** The folders where distributions install firmware. Users cannot write to them, and they contain no secrets. */
 const FIRMWARE_FOLDERS = ['/usr/share', '/usr/lib', '/nix/store', '/run/libvirt/nix-ovmf']
-/** Matches the allowed sources of a random number generator. The built-in generator has no path. */
+/**
+ * Matches the host device files that a VM's virtual random number generator may read: /dev/random and /dev/urandom. It
+ * also matches an empty path, which the built-in generator has.
+ */
 const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
 
 /** The host resources that a restored VM may use. They are trusted, because none of them comes from the backup. */
@@ -20,8 +23,8 @@ export interface AllowedResources {
 }
 
 /**
- * The rule for one XML element. `contents` allows the element with everything in it. Otherwise, each child needs its
- * own rule.
+ * Decides whether an element of a libvirt VM definition is allowed. The value `contents` allows the element and
+ * everything inside it. With any other rule, each child element needs its own rule.
  */
 type Rule = 'contents' | ((element: Element, allowance: AllowedResources) => boolean)
 
@@ -96,8 +99,8 @@ const RULES = new Map<string, Rule>([
     (source, allowance) => isOwn(attribute(source, 'path'), allowance),
     'serial/source console/source',
   ),
-  // Allow the guest agent's channel. It may not have a `<source>` path, so libvirt creates its socket in a private
-  // folder.
+  // Allow the channel device of the QEMU guest agent. A `<source>` path is not allowed in it, so libvirt creates the
+  // socket in a private folder.
   [
     'devices/channel',
     (channel) => hasType(channel, 'unix') && attribute(find(channel, 'target'), 'name') === AGENT_CHANNEL,
@@ -131,7 +134,7 @@ export function forbiddenElements(parent: Element, allowance: AllowedResources, 
   })
 }
 
-/** Names an element for a message: `hostdev (pci)`, `disk/source`. */
+/** Returns a short label for a libvirt XML element, for use in messages. Examples: `hostdev (pci)`, `disk/source`. */
 export function describeElement(element: Element): string {
   const names: string[] = []
   for (let node = element; !['devices', 'domain'].includes(node.nodeName); node = node.parentNode as Element)

@@ -30,7 +30,7 @@ export interface ArchivedImage extends ArchivedFile {
 /** The contents of a VM's tar archive, collected in one pass. All of this data is untrusted. */
 export class DomainArchive {
   readonly files = new Map<string, ArchivedFile>()
-  /** The paths of all entries. */
+  /** The paths of all entries in the VM's backup archive. */
   readonly paths = new Set<string>()
   readonly #links = new Map<string, string>()
   #definition: string | undefined
@@ -66,7 +66,7 @@ export class DomainArchive {
   /** Returns the VM's XML definition from the archive. Fails with `refused` if it is missing or malformed. */
   definition(): Async<Element> {
     const text = this.#definition
-    const found = text === undefined ? err(unusable('it contains no VM definition')) : ok(text)
+    const found = text === undefined ? err(unusable('the archive contains no VM definition')) : ok(text)
     return found.asyncAndThen(parseDomain)
   }
 
@@ -84,7 +84,7 @@ export class DomainArchive {
   chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
     const chain: ArchivedImage[] = []
     const pending = [...images]
-    // The loop appends backing images to `pending` on purpose, so that it visits them too.
+    // This loop appends each disk's backing image to `pending` while iterating, so that backing images are checked too.
     for (const image of pending) {
       const found = this.#image(image)
       if (found.isErr()) return err(found.error)
@@ -103,9 +103,10 @@ export class DomainArchive {
 
   #image({format, path}: Image): Result<ArchivedImage, Failure> {
     const file = this.files.get(this.resolve(path))
-    if (file === undefined) return err(unusable(`it refers to ${path}, but does not contain that file`))
+    if (file === undefined) return err(unusable(`the archive refers to ${path}, but does not contain that file`))
     if (format === 'raw') return ok({...file, format})
-    // Formats such as vmdk and qed have their own ways to refer to other files.
+    // Reject other disk image formats, such as vmdk and qed. They can refer to other files in ways that are not checked
+    // here.
     if (format !== 'qcow2') return err(unsupported(`${path} has the format ${format}, not raw or qcow2`))
     if (file.qcow2 === undefined) return err(unusable(`${path} is not a qcow2 image`))
     if (file.qcow2.hasDataFile) return err(unsupported(`the disk image ${path} has an external data file`))

@@ -49,7 +49,7 @@ export function takeInventory(service: ServiceSettings, domain: Domain): Async<I
     const leftOut = new Map(definitions.flatMap((entry) => leftOutOf(entry)).map((entry) => [entry.name, entry]))
     const candidates = tpmCandidates(current)
     if (isActive && tpm === undefined && candidates.length > 0)
-      leftOut.set('TPM', unprotected('TPM', `its state files were not found in ${candidates.join(' or ')}`))
+      leftOut.set('TPM', unprotected('TPM', `no TPM state files were found in ${candidates.join(' or ')}`))
     if (disks.length > 0 && images.length === 0)
       leftOut.set('disks', unprotected('disks', 'no disk of the VM is an image file'))
     return ok({
@@ -112,12 +112,12 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
   const saved = files.flatMap((component): Component[] => {
     if (component.name === definition) return [{...component, identity: inventory.uuid}]
     if (!isOverlay(component.name)) return [component]
-    // Do not alert when the qcow2 overlay from an update disappears. It is merged into the disk after a few days, so no
-    // data is lost.
+    // Do not alert if the qcow2 overlay file that was created for an update disappears. The overlay is merged into the
+    // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Older versions of homelab recorded neither a VM's UUID nor its host devices. After an upgrade, do not report those
-  // devices as newly excluded from the backup.
+  // Older versions of homelab did not record a VM's UUID or its passthrough devices. If the previous backup has no
+  // UUID, do not report these devices as newly excluded from the backup.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

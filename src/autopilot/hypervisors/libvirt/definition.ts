@@ -3,7 +3,8 @@ import type {Element} from '@xmldom/xmldom'
 import type {Component} from '../../settings/component.js'
 import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
 
-// Reads and edits the XML of a domain (https://libvirt.org/formatdomain.html).
+// Reads and edits the XML definition of a libvirt VM, which libvirt calls a domain
+// (https://libvirt.org/formatdomain.html).
 
 export const CONFIG_FOLDER = '/etc/libvirt/qemu'
 /**
@@ -101,7 +102,7 @@ export function setImages(disk: Element, images: readonly Image[]): void {
   }
 }
 
-/** Returns the file with the UEFI variables. */
+/** Returns the path and format of the file that stores a VM's UEFI variables. */
 export function nvramOf(domain: Element): Image | undefined {
   const nvram = find(domain, 'os/nvram')
   const path = attribute(find(nvram, 'source'), 'file') ?? (textAt(domain, 'os/nvram').trim() || defaultNvramOf(domain))
@@ -153,21 +154,23 @@ export function leftOutOf(domain: Element): LeftOut[] {
   }))
   const devices = findAll(domain, 'devices/hostdev').map((device): LeftOut => ({
     name: `host device ${hostDeviceName(device)}`,
-    leftOut: 'it is passed through from the host',
+    leftOut: 'the device is passed through from the host',
     belongsToHost: true,
   }))
   const bootFiles = ['kernel', 'initrd'].filter((name) => textAt(domain, `os/${name}`) !== '')
   const boot = bootFiles.map((name): LeftOut => ({
     name,
-    leftOut: `it is ${textAt(domain, `os/${name}`)} on the host`,
+    leftOut: `the file ${textAt(domain, `os/${name}`)} belongs to the host`,
     belongsToHost: true,
   }))
   const memory = findAll(domain, 'devices/memory/source/path').map((path): LeftOut => ({
     name: `memory device ${path.textContent}`,
-    leftOut: 'it is persistent memory',
+    leftOut: 'persistent memory is not supported',
   }))
   const hasRemoteNvram = find(domain, 'os/nvram/source') !== undefined && nvramOf(domain) === undefined
-  const nvram = hasRemoteNvram ? [{name: 'UEFI variables', leftOut: 'they are not in a file'}] : []
+  const nvram = hasRemoteNvram
+    ? [{name: 'UEFI variables', leftOut: 'the variables are not stored in a local file'}]
+    : []
   return [...disks, ...tpms, ...nvram, ...memory, ...shares, ...devices, ...boot]
 }
 
@@ -175,7 +178,8 @@ function leftOutOfDisk(disk: Disk): LeftOut[] {
   const {element, images, target} = disk
   if (images.length > 0) return isEncrypted(disk) ? [missingKey(`disk ${target}`)] : []
   const type = attribute(element, 'type')
-  const leftOut = type === 'file' ? 'its backing image is not a file' : `it is a ${type} disk, not an image file`
+  const leftOut =
+    type === 'file' ? 'the disk has a backing image that is not a file' : `it is a ${type} disk, not an image file`
   return [{name: `disk ${target}`, leftOut, remedy: 'back up its data from inside the VM'}]
 }
 
@@ -188,7 +192,7 @@ function leftOutOfTpm(backend: Element): LeftOut[] {
 function missingKey(owner: string): LeftOut {
   return {
     name: `key of ${owner}`,
-    leftOut: 'it is a libvirt secret',
+    leftOut: 'libvirt stores the key as a secret',
     remedy: 'keep the output of virsh secret-get-value in a safe place',
   }
 }

@@ -21,8 +21,8 @@ import {textAt} from './xml.js'
 
 const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 /**
- * Shell script that defines a domain from the file $1, if it exists. An undo has no such file if the domain did not
- * exist before the restore.
+ * Shell script that registers a VM with libvirt from the XML file $1, if that file exists. It is missing when a restore
+ * is undone and the VM did not exist before that restore.
  */
 const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
 
@@ -73,7 +73,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         const restored = yield* restorerFor(archive).restore({...request, open}, context)
         const unused = imagesOf(before).filter((path) => isOverlay(path) && !archive.paths.has(path))
         const warnings = unused.map(
-          (path) => `${path} is no longer used; delete it unless you need --undo to revert this restore`,
+          (path) => `${path} is no longer used by the VM; keep it only if you may want to undo this restore (--undo)`,
         )
         return ok(unused.length === 0 ? restored : {...restored, warnings: [...(restored.warnings ?? []), ...warnings]})
       })
@@ -81,7 +81,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
   }
 }
 
-/** True if a restore would overwrite existing data. Even a deleted domain may have left its disks behind. */
+/** True if restoring a libvirt VM would overwrite existing data. Even a deleted VM may have left its disks behind. */
 function overwritesData(domain: Domain, {backup: {components}}: RestoreRequest): Async<boolean> {
   return safeTry(async function* () {
     if (components === undefined || (yield* domain.exists())) return ok(true)
@@ -97,15 +97,15 @@ function inspected({stream}: Payload, archive: DomainArchive): Payload {
 }
 
 /**
- * Fails with `refused` unless the domain is off and has no saved memory state, which would not match the restored
- * disks.
+ * Fails with `refused` if the libvirt VM is not shut off, or if it has a saved memory state. That state would not match
+ * the restored disks.
  */
 function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
   const action = `cannot replace the disks of ${name}`
   return safeTry(async function* () {
     const state = yield* domain.state()
     if (state !== SHUT_OFF)
-      return fail('refused', `${action}: it is ${state}`, {
+      return fail('refused', `${action}: the VM is ${state}`, {
         hint: `Shut the VM down first: homelab autopilot stop ${name}`,
       })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
@@ -141,9 +141,9 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // Allow restoring into the VM's own folder in Unraid's VM share, if the share exists (it does not while the array
-    // is stopped). Allowing the whole share would not work if it is a symbolic link, because a restore follows only
-    // links above an allowed folder.
+    // On Unraid, let the restore write to this VM's own folder in the VM share. The share is missing while the array is
+    // stopped, so check that it exists. Allowing the whole share would fail if it is a symbolic link, because a restore
+    // follows links only in the parents of an allowed folder.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -152,7 +152,10 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
   })
 }
 
-/** Returns the files of a domain, and tolerates missing or damaged images, because a restore must work even then. */
+/**
+ * Returns the paths of a libvirt VM's files. Missing or damaged disk images are not an error, because the VM must still
+ * be restorable.
+ */
 async function filesOf({host}: Domain, definition: Element): Promise<readonly string[]> {
   const paths = [...imagesOf(definition), ...tpmCandidates(definition), nvramOf(definition)?.path]
   for (const disk of disksOf(definition))

@@ -7,7 +7,7 @@ import type {Async} from '../../catalog/payload.js'
 import {nvramOf, tpmCandidates, type Disk, type Image} from './definition.js'
 import type {LibvirtHost} from './virsh.js'
 
-// Finds the files of an existing domain on its host.
+// Finds the files of an existing libvirt VM on its host.
 
 const chainSchema = z.array(
   z.object({
@@ -25,7 +25,7 @@ export interface HostImage extends Image {
 /** The files that hold a VM's UEFI variables and TPM state. They are created when the VM first starts. */
 export interface FirmwareState {
   readonly nvram: string | undefined
-  /** The folder or file with the TPM state. */
+  /** The folder or file that holds the state of the VM's emulated TPM. */
   readonly tpm: string | undefined
 }
 
@@ -67,7 +67,10 @@ function inspect(host: LibvirtHost, {format, path}: Image, withBacking: boolean)
     )
 }
 
-/** Returns the existing paths of a domain's UEFI variables and TPM state. Fails with `task-failed` or `unreachable`. */
+/**
+ * Returns the paths of a libvirt VM's UEFI variables and TPM state, if they exist. Fails with `task-failed` or
+ * `unreachable`.
+ */
 export function firmwareStateOf(host: LibvirtHost, domain: Element): Async<FirmwareState> {
   const existing = (paths: readonly string[]): Async<string | undefined> =>
     paths.length === 0 ? okAsync(undefined) : host.firstExisting(paths)

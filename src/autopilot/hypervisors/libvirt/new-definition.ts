@@ -19,7 +19,7 @@ import {
 } from './definition.js'
 import {append, attribute, childrenOf, find, findAll, remove, removeAll} from './xml.js'
 
-/** The files in the state folder of swtpm. Its lock file is not needed. */
+/** Matches the state files of the TPM emulator swtpm, but not its lock file. */
 const TPM_FILE = /^(?:tpm2\/|tpm1\.2\/)?tpm2?-\d\d\.[a-z]+$/
 export const CONSOLE_LOG = 'console.log'
 
@@ -29,16 +29,16 @@ export interface NewGuest extends AllowedResources {
   readonly uuid: string
   /** Where libvirt looks for the TPM state of this UUID. */
   readonly tpmFolder: string
-  /** The emulator of the original. Default: libvirt chooses one. */
+  /** Path of the QEMU binary that the original VM uses. If undefined, libvirt chooses one. */
   readonly emulator: string | undefined
 }
 
 /**
- * Where one file of the backup is moved for the new VM. Paths are built only from constants and numbers, never from
- * names in the backup.
+ * The path that a file from the backup gets in the restored VM. For safety, the path is built only from constants and
+ * numbers, never from names in the backup.
  */
 export interface FileMove {
-  /** See `ArchivedFile.number`. */
+  /** The file's position in the backup archive. */
   readonly number: number
   readonly path: string
   /**
@@ -48,7 +48,10 @@ export interface FileMove {
 }
 
 export interface Conversion {
-  /** The file moves, ordered so that each backing image comes before the images that are based on it. */
+  /**
+   * Where to move the restored files of the VM. Each backing image is listed before the disk images that are based on
+   * it.
+   */
   readonly moves: readonly FileMove[]
   /** The components of the original VM that are not in the backup. */
   readonly lacks: readonly string[]
@@ -71,7 +74,8 @@ export function convertDefinition(
 ): Result<Conversion, Failure> {
   return safeTry(function* () {
     const type = attribute(definition, 'type')
-    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it contains a VM of type ${type}, not kvm or qemu`))
+    if (type !== 'kvm' && type !== 'qemu')
+      return err(unsupported(`the VM has the type ${type}, but only kvm and qemu are supported`))
     const lacks = leftOutOf(definition).map(({name}) => name)
     const moves = [
       ...(yield* moveDisks(definition, archive, guest)),
@@ -83,7 +87,9 @@ export function convertDefinition(
     const forbidden = forbiddenElements(definition, guest)
     const firmware = forbidden.find(({nodeName}) => nodeName === 'loader' || nodeName === 'nvram')
     if (firmware !== undefined)
-      return err(unsupported(`its ${firmware.nodeName} is not firmware that is installed on this host`))
+      return err(
+        unsupported(`the VM's ${firmware.nodeName} setting refers to firmware that is not installed on this host`),
+      )
     const removed = new Set(forbidden.map((element) => describeElement(element)))
     for (const element of forbidden) remove(element)
     return ok({moves, lacks, removed: [...removed]})
@@ -139,7 +145,8 @@ function moveOf({format, number, qcow2}: ArchivedImage, path: string, below: Ima
 }
 
 /**
- * Gives the new guest the UEFI variables from the backup. If there are none, libvirt creates them from the template.
+ * Gives the restored VM the UEFI variables from the backup. If the backup has none, libvirt creates them from the
+ * firmware's template.
  */
 function moveNvram(definition: Element, archive: DomainArchive, {folder}: NewGuest): Result<FileMove[], Failure> {
   const saved = nvramOf(definition)
@@ -175,7 +182,7 @@ function replaceIdentity(definition: Element, {emulator, isIsolated, name, uuid}
   removeAll(definition, 'name', 'uuid', 'genid', 'resource', 'devices/emulator', 'devices/interface/mac')
   append(definition, 'name', {}, name)
   append(definition, 'uuid', {}, uuid)
-  // A new generation ID tells Windows that it was restored.
+  // Have libvirt assign a new VM generation ID, which tells a Windows guest that it was restored from a backup.
   if (hasGenerationId) append(definition, 'genid')
   if (emulator !== undefined) append(devicesOf(definition), 'emulator', {}, emulator)
   for (const loader of findAll(definition, 'os/loader')) if (loader.textContent) loader.setAttribute('readonly', 'yes')

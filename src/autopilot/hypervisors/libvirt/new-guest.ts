@@ -17,14 +17,14 @@ import {convertDefinition, type Conversion, type FileMove, type NewGuest} from '
 import type {Domain, LibvirtHost} from './virsh.js'
 import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
 
-// A restore first defines an empty placeholder VM, which reserves the name, and writes the VM's files afterwards. A
-// marker in the VM's metadata lets a later run clean up if the restore is killed. The marker is removed at the end,
+// A restore first defines an empty placeholder VM to reserve the name, and then writes the VM's files. It tags the VM's
+// metadata, so that a later run can clean up if the restore is killed. The tag is removed when the restore completes,
 // except in restore tests.
 
 const MARK_NAMESPACE = 'urn:homelab:restore'
 const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`
 const DEFAULT_IMAGES = '/var/lib/libvirt/images'
-/** Disk space that must stay free, because a full disk would pause all VMs on it. */
+/** Disk space that must remain free after a VM is restored. A full disk would pause all VMs that are stored on it. */
 const RESERVE_BYTES = 2 ** 28
 
 /**
@@ -41,7 +41,10 @@ const MOVE = '(umask 066 && mkdir -p -- "${2%/*}") && mv -T -- "$1" "$2"'
 
 export interface Mark {
   readonly folder: string
-  /** The run ID of the restore test that owns the guest. Absent if the guest is left from an incomplete restore. */
+  /**
+   * The run ID of the restore test that created the guest. Absent if the guest is a leftover from an incomplete
+   * restore.
+   */
   readonly run?: string | undefined
 }
 
@@ -99,8 +102,8 @@ export function planGuest(
 }
 
 /**
- * Returns the folder under which a new VM gets its own folder. If the original VM has a folder named after it, as on
- * Unraid, the two become siblings.
+ * Returns the parent folder in which to create a restored VM's folder. If the original VM has its own folder, as on
+ * Unraid, the new folder goes next to that one.
  */
 function imageFolderOf(definition: Element | undefined): string | undefined {
   const image = definition && disksOf(definition).flatMap(({images}) => images)[0]
@@ -125,7 +128,7 @@ export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBy
     if (probed === 'used') return fail('already-exists', `${folder} exists and is not an empty folder`, {hint})
     const [blocks = 0, blockBytes = 0, totalBlocks] = probed.split(' ').map(Number)
     const freeBytes = blocks * blockBytes
-    // Some network file systems report no size at all.
+    // Skip the free space check if the filesystem reports no size, as some network filesystems do.
     if (!totalBlocks || freeBytes >= neededBytes + RESERVE_BYTES) return ok()
     const amounts = `needs ${formatSize(neededBytes + RESERVE_BYTES)}, but only ${formatSize(freeBytes)} are free`
     return fail('no-capacity', `${folder} ${amounts}`, {hint: 'Free some space, or set backup_paths to another folder'})

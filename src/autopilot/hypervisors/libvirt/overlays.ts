@@ -94,7 +94,8 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
       return ['--diskspec', `${target},snapshot=external,file=${overlay.replaceAll(',', ',,')}`]
     })
     if (overlays.length === 0) return ok('')
-    // If an earlier overlay merge was killed just before it finished, the unused overlay file still exists.
+    // Delete any leftover qcow2 overlay files. They remain if an earlier merge into the disk was killed just before it
+    // finished.
     yield* domain.host.shell('rm -f -- "$@"', overlays)
     return domain.host.shell(SNAPSHOT, ['--domain', domain.name, ...specs])
   })

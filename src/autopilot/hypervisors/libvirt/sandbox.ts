@@ -92,7 +92,7 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
 /** Starts a test VM. Fails with `no-capacity` if memory is short, so that the kernel does not kill another VM. */
 function start(domain: Domain): Async<void> {
   return safeTry(async function* () {
-    // libvirt and the kernel both report KiB.
+    // Convert the memory sizes to bytes. libvirt and the kernel both report them in KiB.
     const neededBytes = Number(textAt(yield* domain.persistent(), 'memory')) * 1024
     const freeBytes = Number(/^MemAvailable:\s+(\d+)/m.exec(yield* domain.host.shell('cat /proc/meminfo'))?.[1]) * 1024
     if (neededBytes > freeBytes)

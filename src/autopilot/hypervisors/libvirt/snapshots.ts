@@ -150,7 +150,7 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
     for (const disk of disksOf(definition)) {
       const {chain, overlays} = yield* ownLayers(domain, disk)
       const index = overlays.findIndex(({path}) => runOfOverlay(path) === run)
-      // A disk that was added after the update has no overlay, and stays as it is.
+      // Do not roll back a disk that was added after the update, because the update's snapshot does not include it.
       if (index < 0 && !disk.images.some(({path}) => runOfOverlay(path) === run)) continue
       if (index < 0) return foreignSnapshot(name, disk.target)
       const below = chain[index + 1]!

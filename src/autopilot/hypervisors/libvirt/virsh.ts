@@ -95,18 +95,18 @@ export class Domain {
     return this.exists().andThen((exists) => (exists ? this.persistent() : ok(undefined)))
   }
 
-  /** Turns the domain off without a shutdown. */
+  /** Powers the VM off immediately, without shutting down its operating system. */
   destroy(): Async<unknown> {
     return this.state().andThen((state) => (state === SHUT_OFF ? ok('') : this.virsh('destroy')))
   }
 }
 
-/** Returns the domain of a service of type `libvirt`. */
+/** Returns the libvirt domain (virtual machine) of a service. */
 export function domainOf({domain = '', host}: ServiceSettings, programs: Programs): Domain {
   return new LibvirtHost(host, programs).domain(domain)
 }
 
-/** Extracts the run ID from the name of a test guest. Returns undefined for any other domain. */
+/** Extracts the run ID from the name of a restore test's VM. Returns undefined for any other VM. */
 export function runOfTestGuest(name: string): string | undefined {
   return /^test-.*-(\d{8}-\d{6}-[0-9a-z]{4})$/.exec(name)?.[1]
 }

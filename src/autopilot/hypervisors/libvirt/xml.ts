@@ -3,7 +3,10 @@ import {ResultAsync} from 'neverthrow'
 import {failure} from '../../../domain/failure.js'
 import type {Async} from '../../catalog/payload.js'
 
-/** Parses the definition of a domain, and returns its root. Fails with `refused` if it is malformed or has a DOCTYPE. */
+/**
+ * Parses the XML definition of a libvirt VM, and returns its root element. Fails with `refused` if it is malformed or
+ * has a DOCTYPE.
+ */
 export function parseDomain(text: string): Async<Element> {
   async function parse(): Promise<Element> {
     const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
@@ -23,7 +26,7 @@ export function childrenOf(parent: Element): Element[] {
   return [...parent.childNodes].filter((node): node is Element => node.nodeType === node.ELEMENT_NODE)
 }
 
-/** Returns the elements at a path such as `devices/disk`. */
+/** Returns the XML elements at a path such as `devices/disk`. */
 export function findAll(parent: Element | undefined, path: string): Element[] {
   let found = parent === undefined ? [] : [parent]
   for (const name of path.split('/'))
@@ -35,7 +38,7 @@ export function find(parent: Element | undefined, path: string): Element | undef
   return findAll(parent, path)[0]
 }
 
-/** Returns the text of an element, or an empty string if there is no such element. */
+/** Returns the text of the XML element at a path, or an empty string if there is no such element. */
 export function textAt(parent: Element | undefined, path: string): string {
   return find(parent, path)?.textContent ?? ''
 }
@@ -44,7 +47,7 @@ export function attribute(element: Element | undefined, name: string): string | 
   return element?.getAttribute(name) ?? undefined
 }
 
-/** Adds a child element, and returns it. */
+/** Appends a child to an XML element, and returns the child. */
 export function append(parent: Element, name: string, attributes: Record<string, string> = {}, text = ''): Element {
   const child = parent.ownerDocument!.createElement(name)
   for (const [key, value] of Object.entries(attributes)) child.setAttribute(key, value)

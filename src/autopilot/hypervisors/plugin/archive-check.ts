@@ -9,7 +9,7 @@ const BLOCK_BYTES = 512
  * Checks the structure of the tar archive that a plugin exports, while it is streamed. Sparse files are not expanded.
  */
 export class ArchiveCheck {
-  /** The size of the stream so far. */
+  /** The number of bytes of the archive that have been received so far. */
   bytes = 0
   readonly #splitter = new TarSplitter()
   /**
@@ -29,7 +29,8 @@ export class ArchiveCheck {
   update(chunk: Uint8Array): void {
     this.bytes += chunk.length
     for (const piece of this.#splitter.split(chunk)) {
-      // The padding after a file is always shorter than a tar block, which distinguishes it from the end marker.
+      // A full block outside of any file is the tar end-of-archive marker. The padding after a file is always shorter
+      // than a block.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue
       this.#continuesAfterEnd ||= this.#hasEnded
@@ -40,13 +41,16 @@ export class ArchiveCheck {
     }
   }
 
-  /** Why the archive cannot be a complete backup; undefined if it can. Read it after the end of the stream. */
+  /**
+   * The reason why the archive is not a complete backup, or undefined if it is complete. Valid only after the stream
+   * has ended.
+   */
   get defect(): string | undefined {
     if (this.bytes === 0) return 'nothing was written to the pipe for the archive'
     if (this.#splitter.defect !== undefined)
       return `the data is not an uncompressed tar archive (${this.#splitter.defect})`
     if (!this.#splitter.isComplete) return 'the archive is truncated'
-    // Data after the first end marker would be lost, because tar stops extracting there.
+    // tar stops extracting at the first end-of-archive marker, so any data after it would be lost in a restore.
     if (this.#continuesAfterEnd) return 'the data consists of several tar archives instead of one'
     if (this.#missing.size > 0) return `the archive has no data for ${[...this.#missing.values()].join(', ')}`
     return this.#hasData ? undefined : 'the archive contains no data'

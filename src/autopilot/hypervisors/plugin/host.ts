@@ -48,8 +48,8 @@ export const FEATURES = {
 } as const satisfies Record<string, readonly Action[]>
 
 /**
- * The hypervisor behind a plugin. Each change is confirmed with a second request, so that a plugin cannot report work as done that
- * it has only begun. All methods fail with `task-failed` for a fault of the plugin.
+ * A client for a hypervisor that is controlled through a plugin. It confirms each change with a second request, because
+ * a plugin might report success before the work is done. All methods fail with `task-failed` if the plugin misbehaves.
  */
 export class PluginHost {
   constructor(
@@ -57,15 +57,15 @@ export class PluginHost {
     readonly programs: Programs,
   ) {}
 
-  /** Runs work that must be completed even after an interruption. */
+  /** Runs plugin actions that must finish even if the user presses Ctrl-C. */
   uninterrupted<T>(work: (host: PluginHost) => Async<T>): Async<T> {
     const host = new PluginHost(this.plugin, this.programs.uninterruptible())
     return new ResultAsync(this.programs.finish(Promise.resolve(work(host))))
   }
 
   /**
-   * Calls one action of the plugin.
-   * @param movedBytes counts the data of a transfer
+   * Asks the hypervisor plugin to perform one action.
+   * @param movedBytes for actions that transfer data, returns the number of bytes transferred so far
    */
   call<A extends Action>(action: A, fields: object = {}, movedBytes?: () => number): Async<Response<A>> {
     const call = {request: {action, ...fields}, keys: RESPONSES[action], ...(movedBytes && {movedBytes})}
@@ -78,8 +78,8 @@ export class PluginHost {
   }
 
   /**
-   * Fails with `not-supported` unless the plugin declares all of these actions.
-   * @param purpose completes the sentence "The plugin cannot …"
+   * Fails with `not-supported` unless the plugin implements all of the given actions.
+   * @param purpose the text for the error message, which follows "The plugin cannot"
    */
   require(actions: readonly Action[], purpose: string): Async<void> {
     return this.missing(actions).andThen((missing) =>
@@ -143,7 +143,9 @@ export class PluginHost {
     })
   }
 
-  /** Fails if a follow-up query shows that the plugin did not do what it reported as done. */
+  /**
+   * Checks an action that a plugin has reported as successful. Fails if `isDone` shows that the action had no effect.
+   */
   confirm(isDone: boolean, action: Action, observation: string): Result<void, Failure> {
     if (isDone) return ok()
     return fail('task-failed', `plugin ${this.plugin.name} reported success for ${action}, but ${observation}`)

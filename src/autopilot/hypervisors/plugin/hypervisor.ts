@@ -51,7 +51,10 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
   }
 }
 
-/** Returns the features for which the plugin of a service does not declare all actions. Fails with `task-failed`. */
+/**
+ * Returns the features that a service's plugin does not support, because it lacks a required action. Fails with
+ * `task-failed`.
+ */
 export function pluginLimitations({plugin}: ServiceSettings, {programs}: Autopilot): Async<readonly Limitation[]> {
   const host = new PluginHost(plugin!, programs)
   return host.call('capabilities').map(({actions}) =>

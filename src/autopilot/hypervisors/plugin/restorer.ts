@@ -18,20 +18,26 @@ import {shortHash} from './sandbox.js'
 import {importGuest} from './transfer.js'
 
 // A restore first imports the backup as a guest with a temporary name, and renames that guest once it is verified. That
-// way, the hypervisor plugin never overwrites an existing guest. Each attempt uses a new temporary name, so
-// `progress.staged` never refers to a partial import.
+// way, the hypervisor plugin never overwrites an existing guest. Each attempt uses a new temporary name, so that a
+// resumed restore never mistakes a partial import for a complete one.
 
-/** A name that is safe as a path segment and as an argument, because the plugin will use it as both. */
+/**
+ * Matches valid names for a restored guest. The plugin may use the name in paths and command arguments, so it must be
+ * safe in both.
+ */
 const NEW_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
 
-/** The guest of a service. */
+/** Identifies a service's guest on a hypervisor that is controlled through a plugin. */
 export interface PluginGuest {
   readonly host: PluginHost
   readonly guest: string
   readonly service: string
 }
 
-/** Describes a restore. Fails with `already-exists`, `not-supported`, `refused` or `usage`. */
+/**
+ * Validates the restore of a plugin's guest, and returns the plan. Fails with `already-exists`, `not-supported`,
+ * `refused` or `usage`.
+ */
 export function planRestore(subject: PluginGuest, request: RestoreRequest): Async<RestorePlan> {
   const {guest, host, service} = subject
   const {as, backup, inPlace, isNamed, isResumed} = request
@@ -42,7 +48,8 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       })
     }
 
-    // A forged backup could define a guest that has access to its host.
+    // Restore an unsigned backup, or one from another source, only if the user named it explicitly. A forged backup
+    // could define a guest that has access to its host.
     if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
       const reason =
         backup.from === undefined
@@ -89,8 +96,8 @@ export function restoreGuest(
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // When resuming, import the backup again if the temporary guest is gone. There is no way to tell whether it was
-    // renamed or deleted.
+    // If the temporary guest of an interrupted restore is gone, import the backup again. There is no way to tell
+    // whether that guest was renamed or deleted.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged
@@ -133,7 +140,10 @@ function finish(
     .andThen(() => dropReplaced(subject, request, staged, restored))
 }
 
-/** Returns the name of the restored guest. A deleted guest gets its original name back. */
+/**
+ * Returns the name to give the restored guest. By default, it gets the original name if that name is free or the
+ * restore is in place.
+ */
 function nameFor(guest: string, {as, inPlace}: RestoreRequest, guests: readonly string[]): string {
   return as ?? (inPlace || !guests.includes(guest) ? guest : `${guest}-restored`)
 }
@@ -167,7 +177,9 @@ function stage(
   })
 }
 
-/** Renames the stopped original out of the way, and gives its name to the newly imported guest. */
+/**
+ * Swaps an imported guest into place: renames the stopped original guest, and then gives its name to the imported one.
+ */
 function swap({guest, host}: PluginGuest, staged: string, name: string, replaces: boolean): Async<void> {
   const swapped = host.uninterrupted((lasting) =>
     safeTry(async function* () {
@@ -184,7 +196,10 @@ function unfinished(failed: RestoreFailure, guest: string, staged: string): Rest
   return {...failed, hint, isPartial: true}
 }
 
-/** Cancels an interrupted restore that had not yet replaced the original guest. */
+/**
+ * Cleans up after a restore that was interrupted before it replaced the original guest, and returns the failure to
+ * report.
+ */
 async function abandon({guest, host}: PluginGuest, start: boolean): Promise<RestoreFailure> {
   const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
   for (const leftover of leftovers) await host.delete(leftover)
@@ -228,5 +243,5 @@ function dropReplaced(
     const unsaved = (yield* host.components(replaced)).filter(({name}) => !saved.has(name)).map(({name}) => name)
     if (unsaved.length > 0) return ok(kept(`the backup does not contain ${unsaved.join(', ')}`))
     return host.delete(replaced).map(() => restored)
-  }).orElse(({message}) => ok(kept(`it could not be deleted: ${message}`)))
+  }).orElse(({message}) => ok(kept(`deleting that guest failed: ${message}`)))
 }

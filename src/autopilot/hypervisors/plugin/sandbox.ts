@@ -16,7 +16,10 @@ export function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 8)
 }
 
-/** Runs restore tests with the plugin's `test_boot`. */
+/**
+ * Returns the restore test environment for a hypervisor plugin. Test guests are booted with the plugin's `test_boot`
+ * action.
+ */
 export function pluginSandbox(host: PluginHost, service: string): Sandbox {
   const {name, options} = host.plugin
   return {
@@ -42,8 +45,8 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
 }
 
 /**
- * Returns the guest object for a restore test through a plugin. Disconnecting the network, booting and watching the
- * guest are one plugin action. That way, a plugin cannot skip the disconnection by ignoring an optional flag.
+ * Returns the temporary guest of a restore test on a hypervisor plugin. A single plugin action disconnects the guest's
+ * network and boots it, so that a plugin cannot boot it while it is still connected.
  */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {

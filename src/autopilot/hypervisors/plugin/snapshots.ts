@@ -8,8 +8,8 @@ import {FEATURES, type PluginHost} from './host.js'
 const SNAPSHOT = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
 /**
- * Creates and reverts pre-update snapshots through a hypervisor plugin. Snapshots that the autopilot did not name are
- * never touched.
+ * Creates pre-update snapshots of a guest and rolls back to them, through a hypervisor plugin. Snapshots that the
+ * autopilot did not create are never touched.
  */
 export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvider {
   const list = (): Async<string[]> => host.call('snapshots', {guest}).map(({snapshots}) => snapshots)

@@ -30,7 +30,7 @@ const WRITE_RELAY = 'exec cat >"$0"'
 interface Channel {
   readonly pipe: string
   readonly relay: Running
-  /** Runs the plugin for this transfer. Calling `cancel` kills the plugin's process. */
+  /** Runs the plugin that imports or exports the guest. Calling `cancel` kills the plugin's process. */
   readonly host: PluginHost
   cancel(): void
 }
@@ -82,7 +82,7 @@ export function exportGuest(
     if (!isConsumed)
       return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
 
-    const defect = code === 0 ? archive.defect : 'the pipe was not closed after the archive was written'
+    const defect = code === 0 ? archive.defect : 'the plugin did not close its output after writing the archive'
     if (defect !== undefined)
       return fail('check-failed', `plugin ${host.plugin.name} exported an unusable archive of ${guest}: ${defect}`)
     return stored.andThen(() => answer.map(({warnings = []}) => warnings))
@@ -144,7 +144,8 @@ function withChannel<T>(
 ): Async<T> {
   const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
     const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
-    // If the helper's shell is killed, stop its child processes too. Otherwise its `cat` would keep running.
+    // If the shell that copies data through the named pipe is killed, stop its child processes too. Otherwise its `cat`
+    // process would keep running.
     relay.process.once('exit', (code) => code !== 0 && relay.stop())
     const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})
     relay.stop()

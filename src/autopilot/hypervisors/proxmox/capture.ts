@@ -89,7 +89,7 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     // Use the UUID or MAC addresses to tell a renamed guest from a new one. The creation time would not work, because a
     // clone inherits it from its template.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
-    const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, but is now ${guestLabel(guest)}`
+    const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
       hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
       details: {reason: GUEST_REPLACED},
@@ -110,7 +110,8 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // If the other service's name is ambiguous, that service backs up no guest at all, so there is no conflict.
+  // If the other service's guest cannot be found, for example because its name is ambiguous, that service backs up
+  // nothing. It then cannot conflict with this one.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} belongs to another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

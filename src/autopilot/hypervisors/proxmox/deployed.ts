@@ -25,9 +25,9 @@ export async function isDeployed({installation}: Autopilot): Promise<boolean> {
 }
 
 /**
- * Fails with `permission` if the autopilot runs in its own container on the cluster, and its config file does not allow
- * the operation.
- * @param action for the message, e.g. `stop`
+ * Checks that the config file's `deploy` section allows an operation, and fails with `permission` if not. This applies
+ * only if the autopilot runs in its own container on the cluster.
+ * @param action the verb for the error message, e.g. `stop`
  */
 export async function checkEnabled(
   autopilot: Autopilot,

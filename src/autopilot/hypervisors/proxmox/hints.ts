@@ -1,6 +1,6 @@
 import type {Failure} from '../../../domain/failure.js'
 
-/** The flags of `autopilot backup restore` that hints may name. */
+/** The flags that `autopilot backup restore` supports. Its error hints may suggest only these flags. */
 const OWN_FLAGS = new Set(['--as', '--in-place', '--local'])
 const NAMES_COMMAND = /\b(?:homelab|pct|qm|qmrestore|restic) /
 const MORE_OPTIONS = 'For more options, restore the archive directly: homelab proxmox backup restore --help'
@@ -12,7 +12,8 @@ const MORE_OPTIONS = 'For more options, restore the archive directly: homelab pr
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []
   const usable = sentences.filter((sentence) => {
-    // Ignore flags that follow a command name in the hint, because they belong to that command.
+    // Check only the part of the hint before any suggested command, because the flags after that belong to the other
+    // command.
     const [advice = ''] = sentence.split(NAMES_COMMAND)
     return (advice.match(/(?<!\S)--[a-z-]+/g) ?? []).every((flag) => OWN_FLAGS.has(flag))
   })

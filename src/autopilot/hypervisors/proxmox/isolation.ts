@@ -42,7 +42,8 @@ export function isOnline(config: Config): boolean {
 
 /** True for options that give the guest a device, disk, folder or program of its node. They are removed before a test. */
 export function isPassthrough(type: GuestType, key: string, value = ''): boolean {
-  // Keep a serial socket, because the serial console may show whether the system has started.
+  // A serial port of type `socket` is not a passthrough device. A restore test keeps it, because the serial console may
+  // show whether the guest has booted.
   if (/^serial\d+$/.test(key) && value === 'socket') return false
   if (key.startsWith('lxc.')) return key !== ID_MAP
   if (DISK[type].test(key)) return key !== 'rootfs' && /^(?:\/|cdrom$)/.test(readDisk(type, key, value).volume)

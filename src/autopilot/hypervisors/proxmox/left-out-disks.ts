@@ -19,11 +19,12 @@ import type {Component} from '../../settings/component.js'
 type Config = Readonly<Record<string, unknown>>
 
 const REASONS: Readonly<Record<ExcludedDisk['reason'], string>> = {
-  'backup=0': 'its backup option is off',
-  'bind mount': 'it is a folder of the node; back it up as a service of type generic',
+  'backup=0': 'the backup option is off for this disk',
+  'bind mount': 'this mount is a folder on the node; back it up as a service of type generic',
   'not asked for': 'mount points are backed up only if their backup option is on',
 }
-const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back them up from inside the VM'
+const PASSED_THROUGH =
+  'Proxmox VE cannot see the disks on this passed-through controller; back them up from inside the VM'
 const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
 
 /**
@@ -75,14 +76,18 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
     .map(({key: name, kind}): Component => {
       if (kind === 'unused') {
         const remedy = `${command} disk attach ${vmid} ${name}${type === 'lxc' ? ' --mount /PATH' : ''}`
-        return {name, leftOut: 'it is detached from the guest', remedy}
+        return {name, leftOut: 'the disk is detached from the guest', remedy}
       }
 
       const reason = reasons.get(name)
       if (reason === undefined) return {name, ...(identity !== '' && {identity})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
       if (name in pending && !excludedAfterRestart.has(name))
-        return {name, leftOut: 'its backup option takes effect after a restart', remedy: `${command} reboot ${vmid}`}
+        return {
+          name,
+          leftOut: "the disk's backup option takes effect only after the guest restarts",
+          remedy: `${command} reboot ${vmid}`,
+        }
       const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
       return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
     })

@@ -31,8 +31,8 @@ export class ClusterReads {
   private constructor(private readonly pve: Pve) {}
 
   /**
-   * Returns the request cache for one pass over the services.
-   * @param batch identifies the pass. If omitted, returns a new cache for a single operation.
+   * Returns the cache of cluster requests that a batch of operations shares, such as one pass over all services.
+   * @param batch identifies the batch. If omitted, returns a new cache for a single operation.
    */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
@@ -87,13 +87,13 @@ export class ClusterReads {
     return privileges.includes('Datastore.Allocate')
   }
 
-  /** The privileges of the login on a path. */
+  /** Returns the privileges that the Proxmox user or API token has on an ACL path. */
   privileges(path: string): Async<string[]> {
     const read = this.#once(`permissions ${path}`, () => this.pve.repository(AccessRepository).permissions(path))
     return read.map((permissions) => Object.keys(permissions[path] ?? {}))
   }
 
-  /** Fails like `StorageCheck.require` unless a node can write backups to a storage. */
+  /** Checks that a node can write backups to a storage. Fails like `StorageCheck.require`. */
   checkStorage(node: string, storage: string): Async<unknown> {
     return this.#once(`check ${node} ${storage}`, () =>
       this.pve.service(StorageCheck).require({node, storage, content: 'backup'}),
@@ -115,10 +115,11 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. The list may omit backups that lack the service's name in
-   * their notes.
-   * Listing all backups on a large server can time out. So the first call lists only its own guest, which shows whether
-   * the storage responds. Later calls share one full listing, and fall back to one request per guest if that fails.
+   * Lists the backups of a service's guest on a storage. Backups without the service's name in their notes may be
+   * omitted.
+   * Listing all backups on a large server can time out, so the first call asks for just one guest. That shows whether
+   * the storage responds. Calls for further guests share one full listing. If that listing fails, each guest gets its
+   * own request.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])

@@ -9,9 +9,9 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Returns the guests that could not be restored, because they need root access and neither the API login nor SSH
- * provides it. Returns undefined if the cluster is unreachable. A guest on an offline node is checked against another
- * node.
+ * Returns the guests whose restore would fail because it needs root access, which neither the API login nor SSH
+ * provides. For a guest on an offline node, access to another node is tested instead. Returns undefined if the cluster
+ * is unreachable.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,

@@ -159,7 +159,7 @@ function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: Origina
   })
 }
 
-/** Waits for the tasks that an interrupted attempt has started. */
+/** Waits for the guest's running Proxmox tasks, which an interrupted restore may have left behind. */
 function waitForTasks({options, pve}: Attempt, guest: Guest): Async<void> {
   return safeTry(async function* () {
     const tasks = yield* pve.repository(TaskRepository).list(guest.node, {vmid: guest.vmid})
@@ -174,7 +174,7 @@ function restoreTasks(pve: Pve, {node, type, vmid}: Guest): Async<TaskSummary[]>
   return pve.repository(TaskRepository).list(node, {vmid, type: type === 'qemu' ? 'qmrestore' : 'vzrestore'})
 }
 
-/** Completes a restore whose task was started by an earlier attempt. */
+/** Completes an interrupted restore whose Proxmox task was already started. */
 function complete(attempt: Attempt, guest: Guest, upid: string, start: boolean): Async<RestoredGuest> {
   const {options, pve, request, ssh, volume} = attempt
   const {inPlace} = request

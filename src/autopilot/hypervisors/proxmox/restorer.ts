@@ -32,8 +32,8 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Rewrites the error for settings that only root can restore. Its usual hint is to set up SSH, which does not help if
-  // the autopilot runs in its own container.
+  // Rewrites the error about guest settings that only root can restore. The default error suggests setting up SSH,
+  // which does not help if the autopilot runs in its own container.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -72,8 +72,8 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
     }
 
     yield* await checkUploadEnabled(autopilot, service)
-    // The restore plan is only approximate here. The exact steps depend on the guest configuration in the archive,
-    // which is readable only after the upload to a Proxmox storage.
+    // This restore plan is only approximate. The exact steps depend on the guest configuration inside the backup
+    // archive. That configuration can be read only after the archive is uploaded to a Proxmox storage.
     const {vmid} = yield* archiveNameOf(service, backup)
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
     const over = overwritten === undefined ? '' : ` over ${guestLabel(overwritten)}`
@@ -110,8 +110,8 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
 }
 
 /**
- * Returns a function that runs a restore's commands as root on a node. It checks the `restore_as_root` permission
- * first, because the node would refuse only after the guest was already stopped.
+ * Returns a function that runs restore commands as root on a node. The function first checks that the
+ * `deploy.restore_as_root` setting allows this. Otherwise the restore would fail only after the guest was stopped.
  */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {

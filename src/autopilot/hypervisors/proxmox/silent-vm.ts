@@ -7,7 +7,10 @@ import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../boot-
 
 /** Watches the boot of VMs that have no guest agent, and so cannot be checked from inside. */
 export class AgentlessVms extends Service {
-  /** Waits until the serial console of a started VM shows a login, or it has run for a while. Returns what was seen. */
+  /**
+   * Waits until a VM's serial console shows a login prompt, or until the VM has kept running for a few minutes. Returns
+   * a description of this evidence that it has booted.
+   */
   async watch(vm: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
     const end = new AbortController()
     const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
@@ -16,7 +19,8 @@ export class AgentlessVms extends Service {
       hasStopped: async () => (await this.guests.status(vm).unwrapOr('running')) !== 'running',
       async readConsole() {
         const {text} = screen
-        // A console that was connected late shows its prompt again after Enter.
+        // Press Enter to make the VM print its login prompt again, in case the console was connected too late to see
+        // it.
         await screen.press(Buffer.from('\r')).catch(() => {})
         return text
       },
@@ -31,8 +35,8 @@ export class AgentlessVms extends Service {
   }
 
   /**
-   * Collects the output of a VM's serial console. There is none if the VM has no serial port, or the server refuses the
-   * console to an API token.
+   * Collects the output of a VM's serial console. Collects nothing if the VM has no serial port, or if Proxmox VE does
+   * not let the API token open the console.
    */
   private async read(
     vm: Guest,

@@ -42,7 +42,10 @@ export interface ArchiveName {
 export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Receipt): Result<ArchiveName, Failure> {
   const [, start, type, vmid, seconds] = ARCHIVE_NAME.exec(volume) ?? []
   if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu'))
-    return fail('refused', `cannot restore ${id}: its name is not that of a Proxmox VE archive for this guest type`)
+    return fail(
+      'refused',
+      `cannot restore ${id}: the file name does not match the Proxmox VE archive names for this guest type`,
+    )
   const candidates = Array.from({length: 59}, (_, index) => {
     const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
     return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
@@ -86,8 +89,8 @@ export function stage(
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
     const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
-    // Choose an unused name. An existing backup with the same name would be overwritten now, and deleted after the
-    // restore.
+    // Upload the archive under an unused name. Otherwise, it would overwrite an existing backup, and the cleanup after
+    // the restore would then delete that file.
     const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
     if (volume === undefined)
       return fail('already-exists', `storage ${storage} has no unused file name for the upload of ${copy.id}`)
@@ -120,11 +123,14 @@ export function unstage(autopilot: Autopilot, volume: string): Async<unknown> {
 interface UsableStorage {
   readonly storage: string
   readonly node: string
-  /** IDs of the backups on the storage. */
+  /** The volume IDs of the backups that are already on the Proxmox storage. */
   readonly volumes: readonly string[]
 }
 
-/** Finds a storage that responds and has enough free space. The configured one is preferred, but it may have been lost. */
+/**
+ * Finds a Proxmox storage to which a backup can be uploaded for a restore. It must respond and have enough free space.
+ * The configured backup storage is tried first.
+ */
 function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Async<UsableStorage> {
   const rank = ({storage}: StorageDefinition): number => (storage === autopilot.settings.backup.storage ? 0 : 1)
   return safeTry(async function* () {
@@ -140,8 +146,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // If the autopilot uses its own restricted API token, skip storages on which the token has no privileges. It
-      // could not see an archive that was uploaded there.
+      // A deployed autopilot has a restricted API token. Skip storages on which that token lacks privileges, because
+      // the uploaded archive would be invisible to it.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

@@ -94,7 +94,10 @@ export class TestGuests extends Service {
     })
   }
 
-  /** Checks before a restore that a node can be reached over SSH. Fails with `not-supported`, because a retry rarely helps. */
+  /**
+   * Checks before a restore test that SSH to the nodes works. Fails with `not-supported` instead of `unreachable`,
+   * because a retry rarely helps.
+   */
   async checkSsh(purpose: string): Promise<Result<void, Failure>> {
     const checked = await this.inside.checkNodes()
     return checked.mapErr(({hint, message}) =>
@@ -102,21 +105,24 @@ export class TestGuests extends Service {
     )
   }
 
-  /** Inspects the original guest, which may be stopped or deleted. */
+  /**
+   * Collects facts about the original guest for a restore test, such as whether its guest agent responds. The guest may
+   * be stopped or deleted.
+   */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // Assume that commands can be run in a container's restore test, even if the original is stopped. For a VM this is
-    // unknown, because it depends on the guest agent.
+    // A restore test can run commands inside a container, even if the original container is stopped. For a VM, that
+    // depends on its guest agent, so it starts out as unknown.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
     const guest = found.value
     const config = await this.guests.config(guest)
     if (guest.type === 'qemu' && config.isOk() && !AGENT_ON.test(String(config.value['agent'] ?? '')))
-      return {failedUnits: [], silent: 'its guest agent is off'}
+      return {failedUnits: [], silent: "the VM's guest agent is disabled"}
     if (guest.status !== 'running') return unseen
     const answered = guest.type === 'qemu' ? await this.pve.service(AgentService).ping(guest) : ok(undefined)
     if (answered.isErr() && answered.error.details?.['reason'] === 'agent-not-answering')
-      return {failedUnits: [], silent: 'its guest agent does not answer'}
+      return {failedUnits: [], silent: "the VM's guest agent does not answer"}
     const failed = await this.execute(guest, FAILED_UNITS_IF_SYSTEMD)
     if (failed.isOk()) return {failedUnits: trimmedLines(failed.value)}
     if (guest.type === 'qemu' && failed.error.kind === 'permission')
@@ -131,7 +137,7 @@ export class TestGuests extends Service {
 
   /**
    * Restores a backup as a temporary guest for a restore test.
-   * @param silent true for a VM without a guest agent, which gets a serial console
+   * @param silent true if the VM has no guest agent. A serial console is then added to the VM.
    */
   async restore(
     run: string,
@@ -172,8 +178,8 @@ export class TestGuests extends Service {
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // Use root over SSH only for VMs, which need it for PCI devices. Containers are restored through the API, so that
-      // Proxmox VE checks whether the login may create privileged ones.
+      // Restore only VMs as root over SSH, which PCI passthrough requires. Containers are restored through the API, so
+      // that Proxmox VE checks whether the login may create a privileged container.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
@@ -228,7 +234,10 @@ export class TestGuests extends Service {
       })
   }
 
-  /** Removes options through the API, or on the node if the API does not let this login remove them. */
+  /**
+   * Removes settings from a test guest through the API. Uses SSH for settings that the current login cannot remove that
+   * way.
+   */
   private remove(guest: Guest, keys: readonly string[]): Async<unknown> {
     const {access, pve} = this
     const onNode = (words: NodeCommand): Async<string> =>
@@ -264,8 +273,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // A failed start counts against the backup only if the Proxmox start task ran and failed, for a reason other than
-    // lack of memory. Earlier failures mean that the node lacks something, such as an ISO image or a bridge.
+    // If the test guest does not start, blame the backup only if the Proxmox start task itself failed, and not for lack
+    // of memory. An error before that task means that the node lacks something, such as an ISO image or a bridge.
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))
@@ -311,8 +320,8 @@ function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>)
 }
 
 /**
- * Returns a hint for a failed restore test that names the autopilot's settings. It replaces the default hint, which
- * names flags of other commands.
+ * Returns advice for a failed restore test, in terms of the autopilot's settings. It replaces the default hint, which
+ * mentions flags of unrelated commands.
  */
 function remedyOf({details}: Failure): string | undefined {
   if (details?.['reason'] === 'storage-full')

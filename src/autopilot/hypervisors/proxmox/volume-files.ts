@@ -11,7 +11,7 @@ import {metered} from '../../programs/progress.js'
 
 // The Proxmox VE API cannot read or write the file of a backup, so these functions use SSH.
 
-/** A volume that is stored as a file, and a node that can read it. */
+/** A backup file on a Proxmox storage, given by its volume ID and a node that can read it. */
 export interface VolumeFile {
   readonly node: string
   readonly volume: string
@@ -88,8 +88,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If `sink` failed before the end of the stream, report its error. If it failed later, the cause may be a truncated
-    // stream, so check the reading program first.
+    // If the consumer failed before the end of the stream, report its error. If it failed at the end, the stream may
+    // have been cut short, so first check whether reading the backup file failed.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

@@ -19,7 +19,9 @@ export interface Application {
   readonly host?: RemoteHost | undefined
   /** The Compose project. Absent for a `docker run` container, and if the Compose files are gone. */
   readonly project?: ComposeProject
-  /** Set instead of `project` if Compose cannot read the files. */
+  /**
+   * Set if Docker Compose cannot read the project's files. Holds the error and the options that Compose was run with.
+   */
   readonly unreadable?: {readonly invocation: ComposeInvocation; readonly failure: Failure}
   /**
    * The application's containers, including stopped ones and those that have the project's label but were not created

@@ -12,7 +12,8 @@ const mountSchema = z.union([
 ])
 
 /**
- * The `config` output that Compose v1 and v2 have in common. Version 1 prints mounts in short form and no project name.
+ * The fields of `docker compose config` output that Compose v1 and v2 have in common. Version 1 prints mounts in the
+ * short syntax, and omits the project name.
  */
 const configSchema = z.object({
   configs: filesSchema,
@@ -39,7 +40,7 @@ const configSchema = z.object({
 export type ComposeConfig = z.infer<typeof configSchema>
 
 interface ConfiguredMount {
-  /** A path on the host, or the key of a volume in the Compose file. */
+  /** The source of the mount: a path on the host, or the key of a volume in the Compose file. */
   readonly source: string
   readonly target: string
   readonly mode: string

@@ -46,8 +46,8 @@ export function applicationPaths(
       ...volumes,
       ...secrets,
     ]
-    // If the Compose files are gone, back up the project folder only if it is not empty. An empty folder would be
-    // reported as a possibly unmounted disk.
+    // If the Compose files are gone, back up the project folder only if it still has contents. Backing up an empty
+    // folder would cause a false alert about an unmounted disk.
     const remains = application.unreadable?.invocation.folder
     const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
     const optional = [

@@ -9,7 +9,7 @@ export interface ComposeService {
   readonly image?: string
   /** Platform of the image if it differs from that of the host, e.g. `linux/arm64`. */
   readonly platform?: string
-  /** Set if Compose can build the image. */
+  /** Set if Compose can build this service's image from a Dockerfile. */
   readonly isBuilt?: true
   /** True for containers that run once before others start, e.g. to prepare a database. */
   readonly isJob: boolean
@@ -31,21 +31,21 @@ export interface ComposeService {
 
 /** The options with which a Compose project is started. All paths are absolute paths on its host. */
 export interface ComposeInvocation {
-  /** The project name, passed as `--project-name`. */
+  /** The name of the Compose project, passed as `--project-name`. */
   readonly name: string
-  /** The project folder, passed as `--project-directory`. */
+  /** The folder of the Compose project, passed as `--project-directory`. */
   readonly folder: string
   /** The Compose files, passed as `--file` in this order. If empty, Compose finds the files in `folder`. */
   readonly files: readonly string[]
   /** The env files, passed as `--env-file` in this order. If empty, Compose reads `.env`. */
   readonly envFiles: readonly string[]
-  /** The enabled profiles, each passed as `--profile`. */
+  /** The enabled Compose profiles, each passed as `--profile`. */
   readonly profiles: readonly string[]
   /** The base folder for relative bind mounts, if it differs from the project folder, as for Portainer stacks. */
   readonly mountFolder?: string | undefined
 }
 
-/** Path of the folder or of the file of a Compose project. */
+/** Identifies a Compose project by its host, and by the path of its folder or Compose file. */
 export interface ComposeLocation {
   readonly path: string
   readonly host?: RemoteHost | undefined
@@ -87,7 +87,7 @@ export interface Container {
   readonly status: string
   readonly health?: string
   readonly exitCode: number
-  /** True if Docker restarts the container after it has ended. */
+  /** True if the container has a restart policy, so that Docker restarts it when it exits. */
   readonly restarts: boolean
   /** Docker's restart policy, such as `on-failure`. */
   readonly restartPolicy?: string
@@ -106,7 +106,7 @@ export interface Container {
 export interface ServiceMount {
   readonly service: string
   readonly destination: string
-  /** A path on the host, or the name of a volume. */
+  /** The source of the mount: a path on the host, or the name of a Docker volume. */
   readonly source: string
 }
 
@@ -129,7 +129,7 @@ export interface ContainerProblem {
   readonly state: 'failed' | 'restarting' | 'starting'
 }
 
-/** Returns the problems of the containers of a project. */
+/** Returns the health problems of a Compose project, such as missing or stopped containers. */
 export function containerProblems(
   services: readonly ComposeService[],
   containers: readonly Container[],
@@ -182,7 +182,7 @@ function problemOf({isJob, isOptional, name}: ComposeService, container: Contain
   }
 }
 
-/** Returns the local image name that marks the most recently pulled version of an image. */
+/** Returns the local name under which the most recently pulled version of a Docker image is tagged. */
 export function newImageMark(image: string): string {
   const at = image.lastIndexOf('/') + 1
   // Replace the colon before a registry port, because Docker would read it as the start of the tag.

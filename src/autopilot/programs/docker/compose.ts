@@ -193,8 +193,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Keep the saved mounts of Compose services whose containers are gone, because `docker compose down` may be removing
-  // them right now.
+  // Remember the mounts of a Compose service even if it has no container now. `docker compose down` may be in the
+  // middle of removing the project's containers.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

@@ -53,12 +53,12 @@ export function discoverApplications(
   })
 }
 
-/** True if a container has a volume, or a bind mount that does not belong to the host system. */
+/** True if a Docker container stores data: it has a volume, or a bind mount of anything other than a system path. */
 export function hasData({mounts}: Pick<Container, 'mounts'>): boolean {
   return mounts.some(({source, type}) => type === 'volume' || (type === 'bind' && !isSystemPath(source)))
 }
 
-/** True for one-shot jobs, and for containers that Compose, buildx, Swarm or Kubernetes replace under a new name. */
+/** True if a Docker container is temporary: a one-off job, or a container that buildx, Swarm or Kubernetes manages. */
 function isTemporary({isAutoRemoved, isFinishedJob, labels, name}: Container): boolean {
   const isScheduled = 'com.docker.swarm.task.id' in labels || 'io.kubernetes.pod.name' in labels
   const isJob = isFinishedJob === true || labels[`${LABEL}.oneoff`] === 'True'

@@ -71,14 +71,17 @@ function lostVariables(
         const [key = ''] = entry.split('=', 1)
         const planned = service.environment?.get(key)
         if (planned === undefined || entry === key || entry === `${key}=${planned ?? ''}`) return undefined
-        // Compose takes the value from the shell if an environment key has none.
+        // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
         return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
       })
       if (service.image !== undefined && service.image !== container.imageName)
         variables.push(undefinedIn.get(service.name))
       return variables
         .filter((variable) => variable !== undefined)
-        .map((variable) => `${service.name} was started with a value for ${variable} that no env file defines`)
+        .map(
+          (variable) =>
+            `${service.name} was started with a value for ${variable}, but no env file defines that variable`,
+        )
     })
     return ok(changes)
   })

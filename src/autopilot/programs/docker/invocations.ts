@@ -36,7 +36,7 @@ export interface LabeledInvocation {
   readonly invocation: ComposeInvocation
   /** The files named in the container's Compose labels that do not exist on the host. */
   readonly missing: readonly string[]
-  /** The folders and files by which a service's `compose` setting can refer to this project. */
+  /** The paths that identify this Compose project. A service's `compose` setting may be any one of them. */
   readonly matchingPaths: readonly string[]
 }
 
@@ -57,8 +57,8 @@ export function labeledInvocations(
 ): ResultAsync<LabeledInvocation[], Failure> {
   const read = (probe: Probe): LabeledInvocation[] =>
     containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
-  // Check all paths on the host with a single command. To find out which paths are needed, first parse the labels with
-  // a stub that only collects them.
+  // Parse the containers' labels twice. This first pass only collects the paths in them, so that a single command can
+  // check all paths on the host.
   const candidates = new Set<string>()
   read((path) => {
     candidates.add(path)
@@ -89,11 +89,12 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
     const hasDefault = defaults.filter((file) => isFile(file)).length > 0
 
     const labeled = resolveList(fileList, locate, isFile)
-    // Users often rename Compose files with default names, such as docker-compose.yml to compose.yaml, so accept any
-    // default file.
+    // If the Compose files in the container's label had default names and one is gone, search for the default names
+    // again. Users often rename docker-compose.yml to compose.yaml.
     const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
     const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
-    // The label may name a default `.env` that does not exist, and Portainer does not always list its stack.env.
+    // Correct the list of env files from the container's label. It may include a default `.env` file that does not
+    // exist, and Portainer sometimes omits its `stack.env` file.
     const envFiles = resolveList(envList, locate, isFile).filter((file) => file !== `${folder}/.env` || isFile(file))
     if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0)
       envFiles.push(`${folder}/stack.env`)
@@ -147,8 +148,8 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Infers the directory in which Compose v1 was run, which is needed to resolve the relative paths in its labels. Folder
- * names that cannot be inferred, because the path contains `..`, become `_`.
+ * Infers the directory in which Compose v1 was run, because the paths in its container labels are relative to that
+ * directory. If such a path contains `..`, some folder names are unknown, and `_` stands in for them.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')
@@ -186,8 +187,8 @@ function resolveList(
 }
 
 /**
- * Returns the file names that could start at a position in a comma-separated list. Names may contain commas, so `a,b,c`
- * gives `a`, `a,b` and `a,b,c`.
+ * Returns every possible file name that starts at a given position in a comma-separated list. There can be several,
+ * because a name may contain commas. For example, `a,b,c` gives `a`, `a,b` and `a,b,c`.
  */
 function namesAt(entries: readonly string[], start: number): string[] {
   const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)

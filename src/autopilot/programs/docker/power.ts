@@ -67,7 +67,8 @@ function docker(
   {host}: Application,
   programs: Programs,
 ): ResultAsync<string, Failure> {
-  // A container that was started with --rm may be gone by now.
+  // Docker deletes a container that was started with --rm as soon as it stops, so accept a failure for such a
+  // container.
   const accepted = isAutoRemoved === true ? [0, 1] : [0]
   return new ResultAsync(programs.run({command: 'docker', args: [change, id], host}, {accepted}))
 }

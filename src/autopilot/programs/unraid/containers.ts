@@ -37,7 +37,7 @@ fi
 docker rm --volumes "$holder" >/dev/null 2>&1
 true`
 
-/** Prints the name and the network mode of each container. */
+/** Shell script that prints the name and network mode of each Docker container. */
 const NETWORK_MODES = `ids=$(docker ps --all --quiet) || exit
 [ -z "$ids" ] || docker container inspect --format '{{.Name}} {{.HostConfig.NetworkMode}}' $ids || true`
 
@@ -53,7 +53,7 @@ export function isAnonymousVolume({volume = ''}: {readonly volume?: string | und
   return /^[\da-f]{64}$/.test(volume)
 }
 
-/** The Unraid server whose containers are managed. */
+/** An Unraid server on which Docker commands are run. */
 export interface Server {
   readonly host: RemoteHost | undefined
   readonly programs: Programs
@@ -101,7 +101,8 @@ export function recreateContainer(
 ): Async<Container> {
   return safeTry(async function* () {
     const before = yield* findContainer(server, name)
-    // Let Unraid's script finish even after an interruption, because stopping it midway can leave no container at all.
+    // Let Unraid's script finish recreating the container even after Ctrl-C. If it were stopped midway, the old
+    // container could be deleted without a new one.
     const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.uninterruptible())
     yield* await server.programs.finish(running)
     const after = yield* findContainer(server, name)

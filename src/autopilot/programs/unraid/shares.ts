@@ -10,7 +10,10 @@ const MERGED = ['user', 'user0']
 /** The folders in /mnt that Unraid's Unassigned Devices plugin uses. They are not part of any Unraid share. */
 const UNASSIGNED = ['addons', 'disks', 'remotes', 'rootshare']
 
-/** Splits a path on a share into its mount point below /mnt, and the rest: `cache` and `/appdata/plex`. */
+/**
+ * Splits an Unraid path into the name of its mount under /mnt and the remainder. For example, `/mnt/cache/appdata`
+ * gives `cache` and `/appdata`.
+ */
 function split(path: string): {readonly mount: string; readonly rest: string} | undefined {
   const [, mount, rest = ''] = /^\/mnt\/([^/]+)(\/.*)?$/s.exec(path) ?? []
   return mount === undefined || UNASSIGNED.includes(mount) ? undefined : {mount, rest}

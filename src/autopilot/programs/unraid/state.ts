@@ -16,7 +16,7 @@ grep -sE '^(\\[|(id|idSb|type|status|numErrors|fsStatus)=)' disks.ini; printf '\
 
 /** A disk slot in an Unraid array or pool that has a disk assigned. */
 export interface Disk {
-  /** Name of the slot, such as `parity`, `disk1` or `cache2`. */
+  /** Name of the disk's slot in Unraid, such as `parity`, `disk1` or `cache2`. */
   readonly slot: string
   /** The disk's model and serial number. */
   readonly id: string

@@ -19,16 +19,16 @@ const IMAGE = /^\w[\w.:/@-]*$/
 
 /** The settings from which Unraid creates a container. */
 export interface Template {
-  /** Path of the template file, relative to `TEMPLATES`. */
+  /** Path of the Unraid container template, relative to the templates folder. */
   readonly file: string
-  /** The template's XML, which may contain passwords. */
+  /** The XML of the Unraid container template, which may contain passwords. */
   readonly text: string
   /** The name of the container, which may differ from the template's file name. */
   readonly name: string
   readonly image: string
-  /** The name of the container whose network this one uses. */
+  /** If this container shares the network of another container, the name of that container. */
   readonly networkOwner: string | undefined
-  /** The path on the host for each path in the container. */
+  /** Maps each mount point in the container to its path on the host. */
   readonly paths: ReadonlyMap<string, string>
 }
 
@@ -72,7 +72,7 @@ export async function parseTemplate(file: string, text: string): Promise<Templat
 
 const resolved = (path: string): string => posix.resolve('/', path)
 
-/** Returns the template of a container, or the reason why it has none. */
+/** Returns the Unraid template of a container, or the reason why there is no usable one. */
 export function templateOf(name: string, templates: readonly Template[]): Template | string {
   const [template, second] = templates.filter((candidate) => candidate.name === name)
   if (template === undefined) return `${name} has no valid template in ${TEMPLATES}`

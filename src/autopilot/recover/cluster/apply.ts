@@ -60,7 +60,7 @@ export function applyLeniently(
       // lock the user out.
       const isComplete = desired.filter(isHostFirewall).every((resource) => !run.incomplete.has(keyOf(resource)))
       if (isComplete) yield* await run.apply([toSwitchOn])
-      else run.note(toSwitchOn, firewallStaysOff('some of its rules are missing'))
+      else run.note(toSwitchOn, firewallStaysOff('some firewall rules were not restored'))
     }
 
     const back = [...run.applied].filter(([key]) => !run.incomplete.has(key)).map(([, title]) => title)
@@ -127,7 +127,10 @@ class LenientRun {
     }
 
     if (isOutcomeUnknown(result.error)) return err(result.error)
-    this.note(first, defined({message: `is not restored: ${message.replace(`${titleOf(first)}: `, '')}`, hint}))
+    this.note(
+      first,
+      defined({message: `this resource is not restored: ${message.replace(`${titleOf(first)}: `, '')}`, hint}),
+    )
     return ok(undefined)
   }
 
@@ -176,17 +179,17 @@ class LenientRun {
   private reduced(resource: Desired, report: ResourceReport): Desired | undefined {
     const {kind} = resource
     if (report.action === 'create' && isGuest(resource)) {
-      this.note(resource, {message: 'is not added to its resource pool again, because the guest does not exist'})
+      this.note(resource, {message: 'the guest does not exist, so it is not added back to its resource pool'})
       return undefined
     }
 
     const [problem] = report.problems ?? []
-    // An earlier attempt may have created this resource without a reference whose target is missing. In that case,
-    // report the missing reference again instead of "already exists".
+    // An earlier recovery attempt may have created this resource without one of its settings, because the setting
+    // refers to something missing. If so, report what is missing again, instead of "already exists".
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
-      const message = `already exists and is left unchanged; the old cluster had ${valuesOf(report)}`
+      const message = `the existing settings are left unchanged; the old cluster had ${valuesOf(report)}`
       this.note(resource, isDisabled ? disabledStorage(resource, 'it was not available') : {message})
       return undefined
     }
@@ -196,11 +199,11 @@ class LenientRun {
     const settings = applyPatch({}, resource.patch({}))
     if (!Object.hasOwn(settings, key) || INDIVISIBLE_KINDS.has(kind)) {
       this.manual = this.manual.filter(({subject}) => subject !== titleOf(resource))
-      this.note(resource, {message: `is not restored: ${`${key} ${message}`.trim()}`})
+      this.note(resource, {message: `this resource is not restored: ${`${key} ${message}`.trim()}`})
       return undefined
     }
 
-    this.note(resource, {message: `is restored with an incomplete ${key}: ${message}`})
+    this.note(resource, {message: `the ${key} setting is only partly restored: ${message}`})
     // Drop only the references to things that do not exist. For example, a user stays in their other groups if one
     // group is missing.
     const references = kindOf(resource).references?.(resource.id, settings) ?? []
@@ -220,5 +223,5 @@ const valuesOf = ({differences = []}: ResourceReport): string =>
 
 function disabledStorage({id}: Desired, reason: string): Omit<Note, 'subject'> {
   const hint = `When the storage is available, run on the node: pvesm set ${shellWord(id)} --disable 0`
-  return {message: `is disabled: ${reason}`, hint}
+  return {message: `the storage is disabled: ${reason}`, hint}
 }

@@ -26,7 +26,7 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
     const own = guests.filter(({plan}) => plan.node === node.name)
     const memoryBytes = sum(own.map((guest) => guest.memoryBytes))
     if (memoryBytes > node.memoryBytes) {
-      const message = `has ${formatSize(node.memoryBytes)} of memory, but its guests can use ${formatSize(memoryBytes)}`
+      const message = `the node has ${formatSize(node.memoryBytes)} of memory, but its guests can use ${formatSize(memoryBytes)}`
       findings.warnings.push({subject: `node ${node.name}`, message})
     }
 
@@ -92,7 +92,7 @@ export function checkPrivileges(reader: ClusterReader, login: string): ResultAsy
       const note = {subject: `login ${login}`, message: `lacks ${lacking.join('; ')}, so ${effect}`, hint}
       return ok(lacking.length === 0 ? [] : [note])
     })
-  return missing(TO_RESTORE, 'it cannot restore guests').andThen((problems) =>
+  return missing(TO_RESTORE, 'guests cannot be restored').andThen((problems) =>
     missing(TO_CONFIGURE, 'some settings will not be restored').map((warnings) => ({problems, warnings})),
   )
 }

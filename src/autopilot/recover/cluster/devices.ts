@@ -7,7 +7,7 @@ import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {settingsOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetNode} from './target.js'
 
-/** The hardware and mappings that are available to a guest on its new node. */
+/** The devices and resource mappings that are available to a recovered guest on its new node. */
 export interface Host {
   readonly node: TargetNode
   /** The resource mappings of the new cluster, including those that the recovery creates. */
@@ -16,12 +16,12 @@ export interface Host {
   hasVolume(volume: string): Promise<boolean>
 }
 
-/** A device, folder or file that a line of a guest's configuration needs, and that the node lacks. */
+/** A device, folder or file that a guest's configuration refers to, but that is missing on the new node. */
 export interface MissingResource {
   readonly reason: string
   /**
-   * True if the guest's config line is kept although the node lacks what it refers to. This applies to lines that are
-   * harmless or cannot be removed on their own.
+   * True if a recovered guest keeps this config line even though its device or file is missing on the new node. Such
+   * lines are either harmless or cannot be removed separately.
    */
   readonly isKept?: boolean
 }
@@ -115,11 +115,11 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
       const [address = ''] = entry.get('path')?.split(';') ?? []
       return pciDevices(address, host).some(({device, vendor}) => idOf(vendor, device) === entry.get('id'))
     })
-    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing on this node`}
+    return isPresent ? undefined : {reason: `this node has no PCI device for the resource mapping ${mapping}`}
   }
 
-  // The guest's saved configuration has only the PCI address, and new hardware can have a different device there. Do
-  // not pass it through if the node may need it.
+  // A guest's saved configuration identifies a PCI device only by its address. On new hardware, a different device may
+  // have that address. So do not pass the device through if the node itself may need it.
   for (const address of addresses.split(';')) {
     const devices = pciDevices(address, host)
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}
@@ -139,7 +139,7 @@ function missingUsbDevice(address: string, mapping: string | undefined, host: Ho
     )
   if (mapping !== undefined) {
     const isPresent = entriesOf('usb-mapping', mapping, host).some((entry) => isPlugged(entry.get('id')))
-    return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing on this node`}
+    return isPresent ? undefined : {reason: `this node has no USB device for the resource mapping ${mapping}`}
   }
 
   // A missing USB device is harmless: QEMU starts without it, and attaches it when it is plugged in.

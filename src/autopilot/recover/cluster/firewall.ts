@@ -12,7 +12,10 @@ import type {Note} from './types.js'
 /** The ports that must stay reachable: the web interface and API, and SSH. */
 const ACCESS_PORTS = [8006, 22]
 
-/** How this machine reaches the new cluster. */
+/**
+ * The addresses of the connection from this machine to the new cluster. Restored firewall rules must not block that
+ * connection.
+ */
 export interface Client {
   /** The host name or address from the URL of the Proxmox API. */
   readonly endpoint: string
@@ -43,7 +46,7 @@ export function planHostFirewalls(
   const risk = lockOutRisk(cluster, firewalls, target.nodes, client)
   const subject = 'firewall cluster'
   if (risk !== undefined && isSwitchedOn(settingsOf(target.present, 'firewall', CLUSTER) ?? {})) {
-    const message = `is already on and keeps its current rules, because the saved ones could lock you out: ${risk}`
+    const message = `the firewall is already on and keeps its current rules, because the saved rules could lock you out: ${risk}`
     return {items: [], rules: [], manual: [{subject, message}]}
   }
 
@@ -51,13 +54,13 @@ export function planHostFirewalls(
   const items = named.length === 0 ? [] : [{kind: 'firewall', id: CLUSTER, settings: Object.fromEntries(named)}]
   if (risk === undefined || !isSwitchedOn(cluster)) return {items, rules: firewalls, manual: []}
   const rules = firewalls.map((firewall) => (firewall.id === CLUSTER ? patched(firewall, {enable: null}) : firewall))
-  return {items, rules, manual: [firewallStaysOff(`it could lock you out: ${risk}`)]}
+  return {items, rules, manual: [firewallStaysOff(`its rules could lock you out: ${risk}`)]}
 }
 
 export function firewallStaysOff(reason: string): Note {
   return {
     subject: 'firewall cluster',
-    message: `stays off, so no guest firewall is in effect either, because ${reason}`,
+    message: `the firewall stays off because ${reason}. Guest firewalls are inactive too`,
     hint: 'Review the rules, then run: homelab proxmox firewall options set --enabled',
   }
 }

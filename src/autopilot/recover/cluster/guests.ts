@@ -94,13 +94,17 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       }
     } else if (occupant === undefined && homeless !== undefined) {
       const hint = `Add a storage for guest disks, or choose one: --map storage:${shellWord(homeless)}=NAME`
-      reason = {subject, message: `${node.name} has no active storage for the disks from ${homeless}`, hint}
+      reason = {
+        subject,
+        message: `${node.name} has no active storage for the disks that were on storage ${homeless}`,
+        hint,
+      }
     } else if (occupant === undefined) {
       const {reader, ssh} = context
       const route = yield* restoreRoute(reader.pve, type, guest.savedConfig, node.name, ssh, {vmid, without})
       if (route.via === 'refused') reason = defined({subject, message: route.failure.message, hint: route.failure.hint})
       else if (route.via === 'ssh' && route.nodeAccess.length > 0)
-        warnings.push({subject, message: `gets access to the node: ${route.nodeAccess.join('; ')}`})
+        warnings.push({subject, message: `the restored guest gets access to its node: ${route.nodeAccess.join('; ')}`})
     }
 
     const state =
@@ -121,7 +125,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
   })
 }
 
-/** Returns the guest that currently has the VMID of a saved guest. */
+/** Returns the guest in the new cluster that uses the same VMID as a guest to be recovered, if there is one. */
 function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
   return safeTry(async function* () {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
@@ -147,8 +151,8 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
   async function hasVolume(volume: string): Promise<boolean> {
     const storage = storageOf(volume) ?? ''
     if (!node.storages.some((state) => state.storage === storage)) {
-      // If the recovery has not created the storage yet, its files cannot be listed. Assume that the file exists, and
-      // check again once the storage does.
+      // If the recovery has not created the storage yet, its volumes cannot be listed. Assume that the volume exists,
+      // and check again after the storage is created.
       const planned = settingsOf(storages.resources, 'storage', storage)
       return planned !== undefined && planned['disable'] !== '1'
     }
@@ -175,7 +179,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
     without.push(key)
     const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
-    manual.push({subject, message: `is restored without ${key}: ${lack.reason}`, hint})
+    manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint})
   }
 
   // Drop an unused EFI disk from the configuration. vzdump does not back it up, and the restored VM would not start
@@ -184,13 +188,14 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     without.push('efidisk0')
     manual.push({
       subject,
-      message: 'is restored without efidisk0: Proxmox VE backs up this disk only if the VM uses UEFI (bios: ovmf)',
+      message:
+        'the VM is restored without efidisk0: Proxmox VE backs up this disk only if the VM uses UEFI (bios: ovmf)',
     })
   }
 
   const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)
   if (guest.type === 'qemu' && cpus > host.node.cpus) {
-    const message = `cannot start: it has ${cpus} CPUs, but ${host.node.name} has only ${host.node.cpus}`
+    const message = `the VM cannot start: it has ${cpus} CPUs, but ${host.node.name} has only ${host.node.cpus}`
     manual.push({subject, message, hint: `Run on ${host.node.name}: ${set} --sockets 1 --cores ${host.node.cpus}`})
   }
 

@@ -83,8 +83,8 @@ export class NetworkPlan {
   }
 
   /**
-   * Returns the network interfaces to create. Those created by an earlier attempt are included, because the network
-   * configuration may not have been reloaded yet.
+   * Returns the network interfaces that the recovery has to create. This includes those that an earlier attempt has
+   * configured, because they may not be active yet.
    */
   resources(): SavedResource[] {
     return [...this.#planned].flatMap(([node, interfaces]) =>
@@ -92,7 +92,10 @@ export class NetworkPlan {
     )
   }
 
-  /** Returns the new name of a bridge or VNet, and plans its creation if the node lacks it. */
+  /**
+   * Returns the name that an old bridge or VNet gets in the recovered cluster. If the new node lacks that network,
+   * plans to create it.
+   */
   bridge(oldNode: string, name: string): string {
     const node = this.nodes.of(oldNode)
     const old = this.interfacesOf(oldNode)
@@ -109,7 +112,11 @@ export class NetworkPlan {
     if (ofKind([...this.saved, ...this.target.present], 'sdn-vnet').some(({id}) => id === name)) return name
     if (name === oldManagement && management !== undefined) {
       if (settings?.['bridge_vlan_aware'] === '1' && node.interfaces.get(management)?.['bridge_vlan_aware'] !== '1')
-        this.note(node, management, 'is not VLAN-aware like the old management bridge, so VLAN trunks do not work')
+        this.note(
+          node,
+          management,
+          'the old management bridge was VLAN-aware but this one is not, so VLAN trunks do not work',
+        )
       return mapTo(management, 'the management bridge has a different name on the new node')
     }
 
@@ -118,7 +125,7 @@ export class NetworkPlan {
       this.note(
         node,
         name,
-        'is now the management bridge, so its guests join the LAN; the export does not show whether they were on the LAN before',
+        'this bridge is now the management bridge, so its guests join the LAN. They may not have been on the LAN before',
       )
       return name
     }
@@ -127,7 +134,10 @@ export class NetworkPlan {
     return mapTo(replacement, `the bridge ${name} was a separate network, and is now the management bridge`)
   }
 
-  /** The new name of an interface in a firewall rule or a permission. */
+  /**
+   * Returns the name that an old network interface has in the recovered cluster. Used to update firewall rules and
+   * permissions.
+   */
   renamed(name: string): string {
     return this.mapping.find(({from}) => from === name)?.to ?? name
   }
@@ -169,7 +179,7 @@ export class NetworkPlan {
     const hasParent = this.allOn(node).has(parent) && this.renamed(parent) === parent
     if (settings['type'] === 'vlan' && hasParent) this.add(oldNode, name, name)
     else if (networksOf(settings).length > 0 && !this.plannedOn(node).has(name))
-      this.note(node, name, `is not given its old address ${networksOf(settings).join(' and ')}`)
+      this.note(node, name, `the interface does not get its old address ${networksOf(settings).join(' and ')}`)
   }
 
   /**
@@ -188,7 +198,9 @@ export class NetworkPlan {
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)
     const base = old === undefined || isOvs ? {type: 'bridge', autostart: '1'} : old
     if (base !== old)
-      lost.push(isOvs ? 'Open vSwitch and its ports' : 'ports, because the export does not describe this interface')
+      lost.push(
+        isOvs ? 'Open vSwitch and its ports' : 'its ports, because the cluster export does not describe this interface',
+      )
     if (name !== oldName) patch['comments'] = `${renamedFrom(oldName)} ${textOf(old, 'comments')}`.trim()
 
     const others = [...this.allOn(node)].filter(([other]) => other !== name)
@@ -199,7 +211,8 @@ export class NetworkPlan {
       lost.push(`the address ${cidr}, whose network is in use on another interface`)
     }
 
-    // Register the interface before its ports, so that ports that refer to each other cannot cause endless recursion.
+    // Add the bridge or bond to the plan before its ports. Otherwise, interfaces that list each other as ports would
+    // cause endless recursion.
     this.plannedOn(node).set(name, applyPatch(base, {...patch, bridge_ports: null, slaves: null}))
     for (const key of ['bridge_ports', 'slaves']) {
       const ports = splitList(applyPatch(base, {})[key])
@@ -209,13 +222,13 @@ export class NetworkPlan {
     }
 
     this.plannedOn(node).set(name, applyPatch(base, patch))
-    if (lost.length > 0) this.note(node, name, `is restored without ${lost.join('; ')}`)
+    if (lost.length > 0) this.note(node, name, `the interface is restored without ${lost.join('; ')}`)
     return name
   }
 
   /**
-   * Returns true if a network port is free to be added to the bridge or bond named `owner`. If the port is itself a
-   * bond or VLAN, this also adds the port to the interfaces to create.
+   * Returns true if a network port is free to join the bridge or bond named `owner`. If the port is itself a bond or
+   * VLAN, also plans to create it.
    */
   private claim(oldNode: string, port: string, owner: string): boolean {
     const node = this.nodes.of(oldNode)

@@ -23,7 +23,7 @@ export const ofKind = (resources: readonly SavedResource[], kind: string): Saved
 export const settingsOf = (resources: readonly SavedResource[], kind: string, id: string): Settings | undefined =>
   resources.find((resource) => resource.kind === kind && resource.id === id)?.settings
 
-/** A setting as text; empty if it is not set. */
+/** Returns one setting of a cluster resource as text, or an empty string if it is not set. */
 export const textOf = (settings: Settings | undefined, key: string): string => String(settings?.[key] ?? '')
 
 export function patched(resource: SavedResource, patch: Patch): SavedResource {
@@ -47,11 +47,12 @@ export function readSaved(
     const saved: SavedResource[] = []
     const manual: Note[] = unreadable.map(({id, kind, message}) => ({
       subject: `${kind} ${id ?? 'list'}`,
-      message: `is missing from the cluster export: ${message}`,
+      message: `the cluster export lacks this resource: ${message}`,
     }))
     for (const {document, title} of resources) {
       const valid = savedFrom(JSON.parse(JSON.stringify(document, numbersAsText)) as Document)
-      if (valid === undefined) manual.push({subject: title, message: 'is not restored: its exported file is not valid'})
+      if (valid === undefined)
+        manual.push({subject: title, message: 'this resource is not restored: its exported file is not valid'})
       else saved.push(...valid)
     }
 

@@ -15,7 +15,10 @@ const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
 /** The node of each restored guest, by VMID. */
 type Restored = ReadonlyMap<string, string>
 
-/** Returns the settings to restore after the guests, except for the firewalls of the cluster and its nodes. */
+/**
+ * Returns the cluster settings that a recovery applies after it has restored the guests. The cluster and node firewalls
+ * are handled separately.
+ */
 export function settingsAfter(translation: Translation, restored: Restored): Selection {
   const selection = new Selection()
   for (const resource of translation.saved) {
@@ -41,7 +44,7 @@ function addAcl(acl: SavedResource, translation: Translation, restored: Restored
   const {login, present} = translation.target
   const path = mappedPath(acl.id, translation, restored)
   if (path === undefined) {
-    selection.skip(acl, 'its guest or storage was not restored')
+    selection.skip(acl, 'the permissions apply to a guest or storage that was not restored')
     return
   }
 
@@ -92,7 +95,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
   if (prunes === true) {
     const hint = `To turn pruning back on when all guests work, run on a node: pvesh set /cluster/backup/${shellWord(job.id)} --delete remove`
-    selection.note(job, `is restored with pruning off, so that the surviving backups on ${storage} are kept`, hint)
+    selection.note(job, `the job is restored with pruning off, to keep the surviving backups on ${storage}`, hint)
   }
 
   selection.add(
@@ -105,7 +108,10 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   )
 }
 
-/** True if the settings limit the number of backups, false if they keep all, and undefined if they do not say. */
+/**
+ * True if Proxmox retention settings limit the number of backups, false if they keep all backups, and undefined if
+ * retention is not configured.
+ */
 function retentionOf(settings: Settings | undefined): boolean | undefined {
   if (settings?.['prune-backups'] === undefined) return Number(settings?.['maxfiles'] ?? 0) > 0 || undefined
   return parsePropertyString(textOf(settings, 'prune-backups')).get('keep-all') !== '1'
@@ -114,7 +120,7 @@ function retentionOf(settings: Settings | undefined): boolean | undefined {
 function addReplication(job: SavedResource, {nodes}: Translation, restored: Restored, selection: Selection): void {
   const source = restored.get(job.id.split('-')[0] ?? '')
   const target = nodes.of(textOf(job.settings, 'target')).name
-  if (source === undefined) selection.skip(job, 'its guest was not restored')
+  if (source === undefined) selection.skip(job, 'the replicated guest was not restored')
   else if (source === target) selection.skip(job, 'replication needs a second node')
   else selection.add(patched(job, {target}))
 }
@@ -124,7 +130,8 @@ function addHa(resource: SavedResource, {nodes, target}: Translation, restored: 
   // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
   // no other node to take over.
   if (target.nodes.length === 1) selection.skip(resource, 'high availability needs several nodes')
-  else if (guests.some((sid) => !restored.has(sid.slice(3)))) selection.skip(resource, 'its guest was not restored')
+  else if (guests.some((sid) => !restored.has(sid.slice(3))))
+    selection.skip(resource, 'a guest in this high availability setting was not restored')
   else {
     const preferred = new Map<string, string>()
     for (const entry of splitList(resource.settings['nodes'])) {

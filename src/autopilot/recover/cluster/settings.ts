@@ -22,7 +22,7 @@ export interface Translation {
   readonly network: NetworkPlan
 }
 
-/** Collects the resources to restore, and notes about the steps that the user has to do by hand. */
+/** Collects the cluster resources to restore, and notes on what the user must do manually. */
 export class Selection {
   readonly resources: SavedResource[] = []
   readonly manual: Note[] = []
@@ -41,31 +41,34 @@ export class Selection {
     if (hadSecret(resource))
       this.note(
         resource,
-        'needs its password or token again, because secrets are not exported',
+        'the password or token must be entered again, because secrets are not exported',
         'Enter the secret in the web interface',
       )
   }
 
   skip(resource: SavedResource, reason: string): void {
-    this.note(resource, `is not restored: ${reason}`)
+    this.note(resource, `this resource is not restored: ${reason}`)
   }
 
   note(resource: SavedResource, message: string, hint?: string): void {
     this.manual.push({subject: titleOf(resource), message, ...(hint !== undefined && {hint})})
   }
 
-  /** Removes settings from a resource, and adds a note that names the removed ones. */
+  /**
+   * Removes settings from a cluster resource that is about to be restored, and tells the user in a note which ones were
+   * removed.
+   */
   without(resource: SavedResource, keys: readonly string[], reason: string): SavedResource {
     const found = keys.filter((key) => key in resource.settings)
     const named = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
-    if (found.length > 0) this.note(resource, `is restored without ${named.join(', ')}: ${reason}`)
+    if (found.length > 0) this.note(resource, `this resource is restored without ${named.join(', ')}: ${reason}`)
     return patched(resource, Object.fromEntries(found.map((key) => [key, null])))
   }
 }
 
 /**
- * True if a resource probably had a secret. The API does not show secrets, so this is inferred from the settings that
- * need one.
+ * True if a cluster resource probably had a password or other secret. The API never returns secrets, so this function
+ * looks for settings that require one, such as a user name.
  */
 function hadSecret({kind, settings}: SavedResource): boolean {
   if (kind === 'realm') return 'bind_dn' in settings || settings['type'] === 'openid'
@@ -121,10 +124,14 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   selection.add(id === 'root@pam' ? patched(resource, {enable: null, expire: null}) : resource)
   if (id === target.login || id === user || id === 'root@pam') return
   if (kind === 'token')
-    selection.note(resource, 'has a new secret', 'Give the new secret to the programs that use the token')
+    selection.note(resource, 'the API token has a new secret', 'Give the new secret to the programs that use the token')
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
     const command = id.endsWith('@pve') ? `pveum passwd ${shellWord(id)}` : `adduser ${shellWord(id.slice(0, -4))}`
-    selection.note(resource, 'needs a new password, and has no second factor for login', `Run on the node: ${command}`)
+    selection.note(
+      resource,
+      'the user needs a new password, and has no two-factor authentication',
+      `Run on the node: ${command}`,
+    )
   }
 }
 
@@ -138,7 +145,7 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
   }
 
   if (kind === 'sdn-fabric-node' && nodes.of(name).name !== name) {
-    selection.skip(resource, 'its node no longer exists')
+    selection.skip(resource, 'its cluster node no longer exists')
     return
   }
 
@@ -151,7 +158,8 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
 }
 
 /**
- * Moves the entries of a resource mapping to the new nodes. Only PCI mappings can have several entries for one node.
+ * Replaces the old node names in a resource mapping with the names of the new nodes. Only PCI mappings can have several
+ * entries for one node.
  */
 function withMappedEntries(resource: SavedResource, nodes: NodeMap): SavedResource {
   const entries = new Map<string, string>()

@@ -13,8 +13,8 @@ export interface StoragePlan {
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
   /**
-   * Chooses the storage on a new node for guest disks that were on the storage `old`. Undefined if the node has no
-   * storage for that content type.
+   * Chooses a storage on a node of the new cluster for the guest disks that used to be on the storage `old`. Returns
+   * undefined if the node has no storage for that content type.
    */
   place(old: string, node: TargetNode, content: string): NameMapping | undefined
   /**
@@ -62,7 +62,11 @@ export async function planStorages(
 
     const obstacle = obstacleOf(storage)
     if (obstacle !== undefined && !exists(old.id)) {
-      manual.push({subject, message: `is not created: ${obstacle}`, hint: 'Add the storage in the web interface'})
+      manual.push({
+        subject,
+        message: `the storage is not created: ${obstacle}`,
+        hint: 'Add the storage in the web interface',
+      })
       continue
     }
 
@@ -84,8 +88,16 @@ export async function planStorages(
     const enable = `pvesm set ${shellWord(old.id)} --disable 0`
     manual.push(
       needsPassword
-        ? {subject, message: 'is disabled until you enter its password', hint: `Run on the node: ${enable} --password`}
-        : {subject, message: `is disabled because ${path} does not exist`, hint: `Mount the disk, then run: ${enable}`},
+        ? {
+            subject,
+            message: 'the storage is disabled until you enter its password',
+            hint: `Run on the node: ${enable} --password`,
+          }
+        : {
+            subject,
+            message: `the storage is disabled because ${path} does not exist`,
+            hint: `Mount the disk, then run: ${enable}`,
+          },
     )
   }
 
@@ -116,7 +128,7 @@ export async function planStorages(
     const to = chosen.has(from) ? undefined : substitute(node, content)
     const isKnown = exists(from) || settingsOf(resources, 'storage', from) !== undefined
     const reason = isKnown
-      ? `that storage cannot hold guest disks on ${node.name} now`
+      ? `the original storage cannot currently hold guest disks on ${node.name}`
       : `${node.name} has no such storage`
     return to === undefined ? undefined : {kind: 'storage', from, to, reason}
   }
@@ -142,5 +154,7 @@ function obstacleOf({settings}: SavedResource): string | undefined {
   if (type !== 'dir' && !SERVER_TYPES.has(type))
     return `storages of the type ${type} must be set up on the node by hand`
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
-  return Object.values(settings).some(isMasked) ? 'the export does not contain its key or mount password' : undefined
+  return Object.values(settings).some(isMasked)
+    ? 'its encryption key or mount password is not in the cluster export'
+    : undefined
 }

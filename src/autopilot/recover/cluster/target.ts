@@ -15,7 +15,7 @@ import {ofKind, type SavedResource} from './saved.js'
 /** An online node of the new cluster. */
 export interface TargetNode {
   readonly name: string
-  /** The address under which the cluster knows the node. */
+  /** The node's address in the cluster's member list. */
   readonly address: string
   readonly cpus: number
   readonly memoryBytes: number
@@ -29,12 +29,12 @@ export interface TargetNode {
   readonly usb: readonly Values[]
 }
 
-/** The new cluster as it is now. */
+/** The current state of the new cluster that a recovery restores to. */
 export interface Target {
   readonly nodes: readonly TargetNode[]
   /** The resources that currently exist in the new cluster. Includes only the kinds that the recovery plan needs. */
   readonly present: readonly SavedResource[]
-  /** The token ID or user name in use. */
+  /** The API token ID or user name with which the recovery logs in to the new cluster. */
   readonly login: string
 }
 

@@ -1,11 +1,11 @@
 import type {GuestType} from '../../../domain/guest.js'
 import type {Desired} from '../../../domain/resource/resource.js'
 
-/** A guest whose backup is available. */
+/** A guest of the old cluster that can be recovered from a backup. */
 export interface SavedGuest {
   readonly vmid: number
   readonly type: GuestType
-  /** The node that the guest was on. */
+  /** The node that the guest ran on in the old cluster. */
   readonly node: string
   /** The text of the guest's configuration file. */
   readonly savedConfig: string
@@ -15,10 +15,10 @@ export interface SavedGuest {
 
 /** One line of a recovery plan or recovery report. */
 export interface Note {
-  /** The resource that the note is about, such as `storage nas` or `vm haos (100)`. */
+  /** The cluster resource that this line of the recovery report is about, such as `storage nas` or `vm haos (100)`. */
   readonly subject: string
   readonly message: string
-  /** The next step, usually a command. */
+  /** What the user should do next, usually a command to run. */
   readonly hint?: string
 }
 
@@ -37,16 +37,22 @@ export interface NameMapping {
 
 export interface GuestPlan {
   readonly vmid: number
-  /** `exists`: an earlier attempt has restored this guest. `blocked`: it cannot be restored, see `reason`. */
+  /**
+   * What the recovery does with the guest. `exists` means that an earlier attempt has already restored it. `blocked`
+   * means that it cannot be restored, and `reason` says why.
+   */
   readonly state: 'blocked' | 'exists' | 'restore'
   readonly reason?: Note
-  /** The node to restore to, or the node that has the guest. */
+  /** The node to restore the guest to. If the guest already exists, this is its current node. */
   readonly node: string
   /** Maps each old storage that had a disk of the guest to the storage that the disk is restored to. */
   readonly storages: Readonly<Record<string, string>>
   /** Maps the guest's old network bridges to the new ones, where they differ. */
   readonly bridges: Readonly<Record<string, string>>
-  /** Configuration keys to leave out, because the node lacks the device, folder or file. */
+  /**
+   * The guest settings to omit from the restore, because they refer to a device, folder or file that the new node
+   * lacks.
+   */
   readonly without: readonly string[]
 }
 
@@ -54,7 +60,7 @@ export interface ClusterPlan {
   readonly mapping: readonly NameMapping[]
   /** Problems that prevent the recovery from starting: missing privileges, or too little free space. */
   readonly problems: readonly Note[]
-  /** Risks that need no action, such as less memory than before. */
+  /** Warnings that do not block the recovery, for example that a new node has less memory than its guests can use. */
   readonly warnings: readonly Note[]
   /** Steps that the user has to do by hand after the recovery. */
   readonly manual: readonly Note[]
@@ -75,6 +81,6 @@ export interface SettingsResult {
    * Display names of the cluster resources that now match their saved settings, including those that needed no change.
    */
   readonly back: readonly string[]
-  /** The resources and settings that could not be restored. */
+  /** The cluster resources and settings that could not be restored, and need the user's attention. */
   readonly manual: readonly Note[]
 }

@@ -46,8 +46,8 @@ export class BypassFinder {
   }
 
   /**
-   * Returns a way in which an attacker could reach the server that stores a backup, other than through the
-   * destination's own login. Undefined if none is known.
+   * Looks for another route by which an attacker could get into the server that stores a backup. The backup
+   * destination's own login does not count. Returns undefined if no such route is known.
    */
   bypass({destination}: Target, replica: Receipt): Bypass | undefined {
     const {autopilot, locations} = this
@@ -57,47 +57,52 @@ export class BypassFinder {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // A destination with a local address is assumed to be reached through a tunnel if the config file says that it is
-    // at another site.
+    // If a destination's address points to this machine but the config file places it at another site, assume that the
+    // address is a tunnel.
     const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
 
     if (names.has(THIS_MACHINE))
       return {
-        reason: `${name} is served by this machine; if its address is a tunnel to another site, set "place" for this copy`,
+        reason: `the destination ${name} is hosted on this machine; if its address is a tunnel to another site, set its "place" key`,
       }
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
-      return {reason: `${name} is served by a node or guest of the cluster, which an intruder could control`}
+      return {
+        reason: `the destination ${name} is hosted on a node or guest of the cluster, which an intruder could control`,
+      }
     const service = autopilot.settings.services.find((other) => {
       const otherHost = serviceHost(other)
       return otherHost !== undefined && isThere(otherHost)
     })
     if (service !== undefined) {
       const login = service.host === undefined ? 'login' : 'SSH login'
-      return {reason: `the ${login} of ${service.name} gives access to the server of ${name}`}
+      return {reason: `the ${login} for the service ${service.name} also gives access to the server that hosts ${name}`}
     }
 
     const {esxiHosts = []} = autopilot.settings
     const esxi = esxiHosts.find((other) => isThere(other.name) || isThere(esxiHostname(other)))
     if (esxi !== undefined)
-      return {reason: `the login to the ESXi host ${esxi.name} gives access to the server of ${name}`}
+      return {reason: `the login to the ESXi host ${esxi.name} also gives access to the server that hosts ${name}`}
     const otherStorage = storages.find(({options, type}) => {
       const isSameLogin = type === 'pbs' && storage !== undefined && options['username'] === storage.options['username']
       return options['server'] !== undefined && isThere(String(options['server'])) && !isSameLogin
     })
     if (otherStorage !== undefined)
-      return {reason: `the login of storage ${otherStorage.storage} gives access to the server of ${name}`}
+      return {
+        reason: `the login for the storage ${otherStorage.storage} also gives access to the server that hosts ${name}`,
+      }
     const other = destinationsOf(autopilot.settings).find(
       (candidate) => candidate.name !== name && this.#leadsTo(candidate, destination, host, isThere),
     )
-    if (other !== undefined) return {reason: `the login of ${other.name} gives access to the server of ${name}`}
+    if (other !== undefined)
+      return {reason: `the login for the destination ${other.name} also gives access to the server that hosts ${name}`}
 
     // The backup server could be running in one of the cluster's guests. That cannot be ruled out, because the API does
     // not report the addresses of most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
-      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set "place" for this copy`,
+      reason: `the destination ${name} may be hosted on ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its "place" key`,
       isUncertain: true,
     }
   }

@@ -30,7 +30,7 @@ interface SurvivingReplica {
 type Outcome = SurvivingReplica | {readonly problem: string}
 
 /**
- * A place from which `recover` can get the config file after an attack. This is either a recovery bundle stored with
+ * A source from which `autopilot recover` can get the config file after an attack: either a recovery bundle stored with
  * the backups, or a printed recovery kit.
  */
 interface RecoverySource {
@@ -38,14 +38,14 @@ interface RecoverySource {
   /** A hint that tells the user how to bring this recovery bundle or printed recovery kit up to date. */
   readonly update: string
   /**
-   * True if the user can get the credentials of the Proxmox storages with a printed recovery kit, directly or through a
-   * recovery bundle.
+   * True if a printed recovery kit gives the user the credentials of the Proxmox storages. The kit may contain them, or
+   * open a recovery bundle that does.
    */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /**
-   * The backup copies (such as `db@usb`) that this saved config file defines. Undefined if an older version of homelab
-   * saved it.
+   * The backup copies that the saved config file defines, as `service@destination`. Undefined if an older version of
+   * homelab saved the file.
    */
   readonly targets: readonly string[] | undefined
 }
@@ -67,8 +67,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Choose which destinations to suggest for `recovery-kit --destination`. Folders qualify too, because their recovery
-  // kit includes the config file if that is needed to reach a backup server.
+  // Collect the destinations to suggest for `recovery-kit --destination`. Local folders are included too: a recovery
+  // kit for a folder also contains the config file, if that is needed to reach a backup server.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -85,7 +85,8 @@ export async function survivorsOfCompromise(
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
     )
-    // `recover` skips a service whose backups are turned off, but `backup restore` still finds its old backups.
+    // If a service's backups are now turned off, `autopilot recover` skips it. Its old backups still count as
+    // recoverable, because `backup restore` finds them.
     if (opening.some(({targets}) => !target.service.backup || (targets?.includes(target.name) ?? true)))
       return undefined
     if (opening[0] !== undefined)
@@ -141,8 +142,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
       name: 'the recovery kit',
       update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Assume that a recovery kit has all current passwords only if it is self-contained, rather than pointing to a
-      // backup destination.
+      // Assume that a recovery kit contains all current passwords only if it was printed without `--destination`. With
+      // that flag, the kit points to one backup destination instead of being self-contained.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -161,8 +162,8 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns the newest backup on each disconnected disk of a destination, where an attacker cannot reach it. This covers
- * the last used disk if it is offline now, and the other disks that are rotated with it.
+ * Returns the newest backup on each of a destination's disconnected disks, which an attacker cannot reach. These are
+ * the most recently used disk, if it is offline now, and any other disks in the rotation.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot
@@ -173,7 +174,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(THIS_MACHINE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
-    return [{problem: `${name} was not on a separate disk when it was last checked`}]
+    return [{problem: `the destination ${name} was not on a separate disk when it was last checked`}]
 
   const outcomes: Outcome[] = []
   const last = failure?.isOffline === true ? newestIntact(autopilot, target) : undefined
@@ -185,7 +186,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined
-      : `the other rotating disk of ${name} has not been connected for too long, or ${name} has no max_age setting`
+      : `the other disk in the rotation for ${name} has been disconnected for too long, or max_age is not set`
     outcomes.push({target, receipt: other, doubt})
   }
 
@@ -197,6 +198,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
 
 function whyUnseen(autopilot: Autopilot, target: Target): string | undefined {
   if (isRecentlyVerified(autopilot, target)) return undefined
-  const cause = autopilot.catalog.scan(target)?.failure?.message ?? 'its newest copy was not verified or seen recently'
+  const cause =
+    autopilot.catalog.scan(target)?.failure?.message ?? 'the newest backup copy there has not been checked recently'
   return `cannot check ${target.destination.name}: ${cause}`
 }

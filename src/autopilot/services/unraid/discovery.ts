@@ -75,7 +75,8 @@ export function dockerService(application: DiscoveredApplication): Found {
     .filter((source) => folder === undefined || !isWithin(source, folder))
   const own = mounts.filter(({source}) => !foreign.includes(posix.resolve(source)))
   const hasAppdata = folder !== undefined || hasData({mounts: own})
-  // For a container without an appdata mount, treat every writable bind mount as its own data.
+  // If an Unraid container has no appdata folder, treat its writable bind mounts below /mnt as the container's own
+  // data.
   const written = mounts
     .filter(({isReadOnly, type}) => type === 'bind' && !isReadOnly)
     .map(({source}) => posix.resolve(source))

@@ -72,8 +72,8 @@ const managedDocker: ServiceKind = {
 }
 
 /**
- * Wraps a service type so that it requires a started Unraid array, without which shares, containers and VMs do not
- * exist.
+ * Wraps a service type so that it first checks that the Unraid array is started. While the array is stopped, shares,
+ * containers and VMs are unavailable.
  */
 function needingArray(kind: ServiceKind): ServiceKind {
   const {layout, power} = kind

@@ -43,9 +43,13 @@ export function checkNames(
   return safeTry(async function* () {
     const taken = others.find(({name}) => record.containers.some((recorded) => recorded.name === name))
     if (taken !== undefined) {
-      return fail('conflict', `the container name ${taken.name} is in use outside of the service ${service.name}`, {
-        hint: `Remove that container, or rename it: docker rename ${taken.name} NEW_NAME`,
-      })
+      return fail(
+        'conflict',
+        `the container name ${taken.name} is taken by a container that is not part of ${service.name}`,
+        {
+          hint: `Remove that container, or rename it: docker rename ${taken.name} NEW_NAME`,
+        },
+      )
     }
 
     // Compose names a project after its folder, so two unrelated projects can easily have the same name.
@@ -55,8 +59,8 @@ export function checkNames(
     }
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
-    // If the config file selects a Compose project by name, a changed folder is no conflict. Portainer moves a stack to
-    // a new folder with each version.
+    // Accept a Compose project that has moved to another folder, if the config file selects it by name. Portainer moves
+    // a stack to a new folder with each version.
     const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))

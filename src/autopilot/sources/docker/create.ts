@@ -9,7 +9,10 @@ import type {HostVolume} from './host.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
 
-/** Creates the volumes and networks of an application that a host does not have. Fails like `post` and `docker`. */
+/**
+ * Creates any of an application's Docker volumes and networks that are missing on the host. Fails like the `post` and
+ * `docker` functions.
+ */
 export function createResources(
   {networks}: ApplicationRecord,
   volumes: readonly HostVolume[],
@@ -59,8 +62,8 @@ export function recreateContainers(
   return safeTry(async function* () {
     const warnings: string[] = []
     let present = yield* membersOf(record, daemon)
-    // Keep removing containers until none differs from the backup. Removing one container also invalidates those that
-    // share its network.
+    // Remove the containers that differ from the backup, and repeat until none is left. Repeating is needed because
+    // removing a container also breaks any container that shares its network.
     for (;;) {
       const definitions = yield* readDefinitions(present, daemon)
       const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
@@ -86,14 +89,15 @@ export function isOutdated(
   images: ReadonlyMap<string, string>,
 ): boolean {
   const recorded = containers.find((container) => container.name === name)
-  // Different versions of Compose give the container of one service different names.
+  // If the backup has no container with this name, match by Compose service instead. Container names differ between
+  // Compose versions.
   if (recorded === undefined) return service !== undefined && containers.some((other) => other.service === service)
   return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
 }
 
 /**
- * Removes a container, but none of its volumes. A container from `docker run` is only renamed, because no file could
- * recreate it.
+ * Removes a container, but keeps its volumes. A container created with `docker run` is only renamed, because there is
+ * no Compose file to recreate it from.
  */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
@@ -114,7 +118,8 @@ function tag(id: string, name: string, daemon: Docker): Async<unknown> {
 
 function create({definition, image, name}: RecordedContainer, imageId: string, daemon: Docker): Async<void> {
   const {config, endpoints, hostConfig} = definition
-  // Before Docker 25, a new container can have only one network.
+  // Create the container with only its main network, and connect the others afterwards. Docker versions before 25
+  // accept only one network at creation.
   const mode = hostConfig['NetworkMode'] === 'default' ? 'bridge' : hostConfig['NetworkMode']
   const first = Object.entries(endpoints).filter(([network]) => network === mode)
   const others = Object.entries(endpoints).filter(([network]) => network !== mode)

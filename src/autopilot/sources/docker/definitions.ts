@@ -57,11 +57,12 @@ export function readDefinitions(containers: readonly Container[], daemon: Docker
   return safeTry(async function* () {
     const ids = containers.map(({id}) => id)
     const inspected = yield* inspect('container', ids, containerSchema, daemon)
-    // A container may join the network of one that belongs to another application, such as a VPN client.
+    // List all containers on the host, because a container may share the network of another application's container,
+    // such as a VPN client.
     const listed = yield* docker(['ps', '--all', '--no-trunc', '--format', '{{.ID}},{{.Names}}'], daemon)
     const nameOf = (id: string): string => {
       const names = listed.find((line) => line.startsWith(`${id},`))?.split(',') ?? []
-      // Skip names with a slash, such as `web/db`, which are link aliases.
+      // Skip container names with a slash, such as `web/db`. They are aliases created by Docker's `--link` option.
       return names.slice(1).find((name) => !name.includes('/')) ?? id
     }
 

@@ -31,7 +31,8 @@ export function post(path: string, body: object, action: string, {host, programs
       response = (response + text).slice(0, MAX_RESPONSE_LENGTH)
       child.stdin.end()
     })
-    // The input stays open until the response arrives, because the daemon cancels a request whose client has hung up.
+    // Keep stdin open until the response arrives, because the Docker daemon cancels a request if its client
+    // disconnects.
     child.stdin.write(`${head.join('\r\n')}\r\n\r\n${json}`)
     const end = await ended
     if (/^HTTP\/1\.\d 2/.test(response)) return ok()

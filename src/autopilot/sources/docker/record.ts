@@ -47,7 +47,7 @@ const definitionSchema = z.object({
   config: object,
   /** Docker's `HostConfig`, extended to attach the anonymous volumes by name. */
   hostConfig: object,
-  /** The endpoint settings, by the name of the network. */
+  /** The container's Docker endpoint settings for each network, by network name. */
   endpoints: z.record(z.string(), object),
 })
 
@@ -64,11 +64,13 @@ const containerSchema = z.object({
 
 const serviceSchema = z.object({
   name: z.string().check(z.regex(/^[\w.-]+$/)),
-  /** The service as `docker compose config` prints it, with `$` instead of `$$`. */
+  /** The service's definition from `docker compose config`, with each escaped `$$` converted back to `$`. */
   config: object,
   /** True if the service's container runs once and exits. */
   isJob: z.boolean(),
-  /** Bind mounts, named volumes, and the files of `secrets:` and `configs:`. */
+  /**
+   * The Compose service's bind mounts and named volumes, plus the files that its `secrets` and `configs` keys mount.
+   */
   mounts: z.array(z.object({source: path, destination: z.string(), isReadOnly: z.boolean()})),
   tmpfs: z.array(z.string()),
   /**
@@ -80,9 +82,12 @@ const serviceSchema = z.object({
 
 const recordSchema = z.object({
   version: z.literal(1),
-  /** The `compose` setting of the service. */
+  /** The path in the service's `compose` setting at the time of the backup. */
   configured: z.optional(path),
-  /** How Compose was run, as a `ComposeInvocation`. Absent for `docker run`. */
+  /**
+   * The options with which Compose was run (a `ComposeInvocation`). Absent if the container was created with `docker
+   * run`.
+   */
   compose: z.optional(
     z.object({
       name: z.string().check(z.regex(/^[\w-]+$/)),
@@ -96,7 +101,7 @@ const recordSchema = z.object({
   /** The active services of the Compose project, as its files describe them. */
   services: z.optional(z.array(serviceSchema)),
   containers: z.array(containerSchema),
-  /** The volumes. `path` is the folder on the host from which a volume's files were read. */
+  /** The application's Docker volumes. `path` is the host folder from which a volume's files were backed up. */
   volumes: z.array(z.object({name, path, driver: reference, options: strings, labels: strings})),
   /** The networks. `definition` is the Engine API request that creates a network. */
   networks: z.array(z.object({name: z.string(), definition: object})),

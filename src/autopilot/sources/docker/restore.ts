@@ -24,9 +24,9 @@ import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT
 import {rebuildImage, startApplication} from './start.js'
 
 /**
- * Shell script that creates a `PATH.homelab-restore` file next to each path. If the restore is interrupted, this file
- * gives the next attempt permission to overwrite the half-restored path. Errors are ignored, because the restore itself
- * does not need these files.
+ * Shell script that marks each path as being restored, by creating the file `PATH.homelab-restore` next to it. After an
+ * interruption, this file allows the next attempt to overwrite the half-restored path. Errors are ignored, because the
+ * restore itself does not need these files.
  */
 const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
 const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
@@ -52,7 +52,7 @@ interface Context extends Docker {
 interface Survey extends Roots {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
-  /** The symbolic links through which the containers reach the restored paths, and their targets on the host. */
+  /** The symbolic links on the host that containers use to access the restored paths, as a map from link to target. */
   readonly links: ReadonlyMap<string, string>
 }
 
@@ -93,8 +93,8 @@ function preview(context: Context, components: readonly string[]): Async<Restore
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // The preview covers only the backed-up paths that the application still uses. To tell what happens to the other
-    // paths, it would have to read the backup itself.
+    // Preview the restore only for backed-up paths that the application still uses. A preview of the other paths would
+    // require reading the backup itself.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -173,8 +173,8 @@ function outermostPaths(components: readonly string[], {files, programs, service
 }
 
 /**
- * Reconstructs the Docker metadata for an older backup that has none, from the current containers and the paths in the
- * backup.
+ * Reconstructs the Docker metadata for an older backup that has none. It uses the current containers and the paths in
+ * the backup.
  */
 function assumedRecord(context: Context, storedPaths: readonly string[]): Async<ApplicationRecord> {
   const {programs, service} = context
@@ -249,13 +249,15 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
   })
 }
 
-/** Returns the paths that the service uses according to the config file and the host. */
+/**
+ * Returns the paths that a restore may write to. They come from the config file and the host, never from the backup.
+ */
 function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // Also check the mounts of existing containers. Listing the service's paths fails if one of its volumes or folders
-    // is gone.
+    // Also allow restoring to the mounts of existing containers. The service's own path list is not enough, because it
+    // is unavailable if one of its volumes or folders is gone.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]
@@ -265,7 +267,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
 }
 
 /**
- * Obtains every image that is not built from the files of the project. Fails with `not-found` if one is unavailable.
+ * Makes the Docker images of the backed-up containers available on the host. Skips images that Compose builds from the
+ * project's files. Fails with `not-found` if an image is unavailable.
  */
 function obtainImages(
   containers: ApplicationRecord['containers'],
@@ -281,8 +284,8 @@ function obtainImages(
         continue
       }
 
-      // The Docker image version recorded in the backup may no longer be in the registry. To restore anyway, the user
-      // can give another image this special tag.
+      // The image version recorded in the backup may no longer be in the registry. The user can then choose a
+      // substitute image by giving it this Docker tag.
       const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {

@@ -41,7 +41,7 @@ export interface Target {
   readonly detachedVolume?: string | undefined
 }
 
-/** A container of another application. */
+/** A Docker container on the same host that does not belong to the application being restored. */
 export interface Neighbor {
   readonly name: string
   readonly isRunning: boolean
@@ -51,10 +51,13 @@ export interface Neighbor {
 
 /** The state of the host before a restore. */
 export interface HostState {
-  /** The location on the host for each of the `candidatePaths` in the backup. */
+  /** Maps each backed-up path that the restore might replace to its location on the host. */
   readonly targets: ReadonlyMap<string, Target>
   readonly neighbors: readonly Neighbor[]
-  /** The paths that belong to the application according to the config file and the host, not according to the backup. */
+  /**
+   * The paths that the config file and the host confirm as belonging to the application. Paths that only the backup
+   * names are not trusted.
+   */
   readonly trusted: readonly string[]
   /** The absolute paths in the `exclude` setting of the service. */
   readonly exclude: readonly string[]
@@ -65,8 +68,8 @@ export interface Roots {
   /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The backed-up paths that the restore skips. If one contains the application's own data folders, those are still
-   * restored.
+   * The backed-up paths that the restore skips. The application's own data folders are restored even if they lie inside
+   * a skipped path.
    */
   readonly kept: readonly string[]
   /** The host paths that get a `.homelab-restore` file while the restore runs, so that a retry may overwrite them. */
@@ -121,8 +124,8 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
-    // Overwrite a single mounted file, because it is probably the application's configuration. Leave it alone if the
-    // host or another application uses it too.
+    // If a container mounts a single file, restore over it, because it is probably the application's configuration.
+    // Skip it if the host or another application uses it too.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
     return content === 'nothing' || !(isShared || isSensitive(path))
   }
@@ -157,7 +160,7 @@ export function chooseRoots(
   if (outermost(paths).length < paths.length) {
     return fail(
       'refused',
-      `several paths of ${service} point to the same folder through symbolic links, so their restores would conflict`,
+      `symbolic links make several paths of ${service} point to the same folder, so restoring them would conflict`,
       {
         hint: `Check these paths, or restore with --to DIR: ${chosen.join(', ')}`,
       },
@@ -179,7 +182,7 @@ export function checkTarget(
   {trusted}: Pick<HostState, 'trusted'>,
 ): Result<void, Failure> {
   if (!isPlainPath(path) || path === '/' || path.includes(PERMIT))
-    return fail('refused', `the backup of ${service} would replace ${path}, which is not a safe path`, {
+    return fail('refused', `restoring ${service} would replace ${path}, which is not a safe path`, {
       hint: 'Restore the backup to a folder with --to DIR',
     })
   if (detachedVolume !== undefined) {
@@ -190,7 +193,7 @@ export function checkTarget(
 
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
   const allow = `mkdir -p ${shellWord(posix.dirname(path))} && touch ${shellWord(path + PERMIT)}`
-  return fail('refused', `the backup would write to ${path}, a system path that ${service} does not use now`, {
+  return fail('refused', `the restore would write to ${path}, a system path that ${service} does not use now`, {
     hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
   })
 }

@@ -57,13 +57,14 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     for (const container of containers) {
       if (images.has(container.image.id)) continue
       images.set(container.image.id, yield* rebuildImage(container, restoring, daemon))
-      warnings.push(`the image ${container.image.name} was built again, and may differ from the one that was in use`)
+      warnings.push(`the image ${container.image.name} was rebuilt, and may differ from the backed-up version`)
     }
 
     if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
-    else warnings.push('the backup records no image versions, so Compose chose the images')
+    else warnings.push('the backup records no image versions, so the images named in the Compose file were used')
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
-    // If a container exits immediately, Compose's error names only the containers that depend on it.
+    // Explain that the data was restored but the service does not start. The error from Compose can mislead: if a
+    // container exits immediately, the error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
     // Start the containers that `compose up` skips: those created without Compose, and those in other profiles. If no
@@ -85,7 +86,9 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
     for (const {image, name} of containers) {
       if (present.some((container) => container.name === name && container.image !== images.get(image.id)))
-        warnings.push(`${name} does not run the backed-up version of ${image.name}, because Compose replaced it`)
+        warnings.push(
+          `${name} does not run the backed-up version of ${image.name}, because Compose recreated the container`,
+        )
     }
 
     const added = present.filter(
@@ -115,9 +118,10 @@ function compose({host, program}: ComposeProject, args: readonly string[], {prog
   return new ResultAsync(programs.run({...program, args: [...program.args, ...args], host}))
 }
 
-/** Starts the services with Compose, which knows their dependency order. */
+/** Starts the restored containers with `docker compose up`, which follows their dependency order. */
 function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplication, daemon: Docker): Async<unknown> {
-  // Forbid pulling, or `pull_policy: always` would fetch newer images. The old docker-compose never does that.
+  // Pull only missing images, because `pull_policy: always` would otherwise replace the restored versions with newer
+  // ones. Compose v1 never does that, so it needs no flag.
   const pull = project.isOld ? [] : ['--pull', 'missing']
   // Some versions of Compose copy inline configs and secrets only into containers that they create themselves.
   const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
@@ -146,7 +150,7 @@ export function rebuildImage(
     const project = yield* restoredProject(restoring, daemon)
     if (project !== undefined && service !== undefined) {
       yield* compose(project, ['build', service], daemon)
-      // Each version of Compose has its own default name for an image.
+      // The default name of a built image is `project_service` in Compose v1, and `project-service` in v2.
       const defaults = [`${project.name}_${service}`, `${project.name}-${service}`]
       const name = defaults.includes(image.name) ? defaults[project.isOld ? 0 : 1]! : image.name
       const id = yield* findImage([name, image.name], daemon.host, daemon.programs)
@@ -191,7 +195,8 @@ function waitUntilHealthy(
       lastStarts = starts
       steady = problems.length === 0 ? steady + 1 : 0
       if (steady === STEADY_POLLS) return ok()
-      // An unhealthy container may only need longer than its health check allows.
+      // Give a running but unhealthy container more time, because it may just start more slowly than its health check
+      // allows.
       const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
       if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
         return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
@@ -205,5 +210,5 @@ function waitUntilHealthy(
 }
 
 function notWorking({name}: ServiceSettings, problem: string): string {
-  return `the data of ${name} is restored, but it does not start: ${problem}`
+  return `the data of ${name} is restored, but the service does not start: ${problem}`
 }

@@ -81,8 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Fail if the file list is clearly incomplete: it lacks all backed-up paths, or a temporary file such as a dump.
-      // Other paths may be missing because of exclude patterns.
+      // Fail if the host's file list is clearly incomplete: either none of the backed-up paths is in it, or a generated
+      // file such as a database dump is missing. Other paths may be missing because of exclude patterns.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }
@@ -122,7 +122,7 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   }
 }
 
-/** Passes the output of a script to `sink`, and returns the warnings of tar. */
+/** Runs a script, and streams its output to `sink`. Returns any warnings that tar printed. */
 function runScript(program: Program, programs: Programs, sink: Sink, input?: Buffer): Async<readonly string[]> {
   async function run(): Promise<Result<readonly string[], Failure>> {
     const script = input === undefined ? startWithoutInput(program, programs) : programs.start(program)

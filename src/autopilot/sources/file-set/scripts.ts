@@ -1,4 +1,7 @@
-/** Exit code of the scripts if the host cannot list its files. */
+/**
+ * The exit code with which the file listing scripts report that they do not work on this host, for example because a
+ * required tool is missing.
+ */
 export const UNSUPPORTED = 64
 
 const GONE = 'No such file or directory|Not a directory'

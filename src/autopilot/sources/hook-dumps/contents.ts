@@ -7,8 +7,8 @@ const HEAD_BYTES = 2048
 const TAIL_BYTES = 8192
 
 /**
- * Shell code that defines `unpack`, which prints the decompressed contents of the file $1. The script ends with an
- * empty record if the file or its decompressor is missing.
+ * Shell code that defines the function `unpack`, which prints the decompressed contents of the file $1. If the file or
+ * its decompressor is missing, the code prints only a NUL byte and exits.
  */
 const UNPACK = String.raw`export LC_ALL=C; exec 2>/dev/null
 file=$1
@@ -86,13 +86,13 @@ export function identify(paths: readonly string[], where: Host): Async<(Contents
 export interface DumpToCheck {
   readonly path: string
   readonly contents: Contents
-  /** True if an earlier version of the file had a known format. */
+  /** True if this file was in a recognized dump format in an earlier backup. */
   readonly hadFormat: boolean
 }
 
 /**
- * Reads dumps completely, and returns the problem of each one, if any. A problem never quotes the file. Fails like
- * `Programs.run`.
+ * Reads database dumps to the end, and returns an error message for each damaged one. The messages never quote a dump's
+ * contents. Fails like `Programs.run`.
  */
 export function findDamage(dumps: readonly DumpToCheck[], where: Host): Async<(string | undefined)[]> {
   const calls = dumps.map(({contents, path}) => [path, contents.format?.name ?? 'unknown'])
@@ -105,8 +105,8 @@ function problemOf({contents: {format, head}, hadFormat}: DumpToCheck, {bytes, w
   if (word !== '') return INCOMPLETE
   if (isEmptyDump(head)) return EMPTY
   if (format !== undefined) return format.isComplete(bytes) ? undefined : INCOMPLETE
-  // Treat an unrecognized dump as an error message only if it is short text. Other unknown contents may be encrypted,
-  // or come from another program.
+  // A dump tool may have written an error message instead of a dump. Assume that only if the file is short text. Other
+  // unrecognized contents may be encrypted, or come from another program.
   const isShortText =
     head.length < HEAD_BYTES && !head.includes('\0') && !/^(?:-----BEGIN |age-encryption|Salted__)/.test(head)
   return isShortText && (hadFormat || isErrorMessage(head)) ? NO_DUMP : undefined
@@ -117,7 +117,10 @@ interface Output {
   readonly bytes: string
 }
 
-/** Runs a script once for each list of arguments, over one connection. The script prints `WORD:BASE64` or nothing, and a NUL. */
+/**
+ * Runs a shell script once for each list of arguments, over a single connection to the host. Each run must print an
+ * optional `WORD:BASE64` result, followed by a NUL byte.
+ */
 function runForEach(script: string, calls: readonly string[][], {host, programs}: Host): Async<(Output | undefined)[]> {
   if (calls.length === 0) return okAsync([])
   const args = ['-0', '-n', String(calls[0]!.length), 'sh', '-c', script, 'sh']

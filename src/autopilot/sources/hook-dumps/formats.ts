@@ -21,7 +21,7 @@ function closedBy(closing: RegExp, opening: RegExp): DumpFormat['isComplete'] {
   }
 }
 
-/** True if the last line, apart from comments, ends a statement or is a command of psql. */
+/** True if an SQL dump ends with a complete statement or a psql command. Trailing comments are ignored. */
 function endsWithStatement(tail: Excerpt): boolean {
   const last = tail.split('\n').findLast((line) => !/^\s*(?:--|#|$)/.test(line)) ?? ';'
   return /(?:;|\*\/|^GO|^\\\.|^\\unrestrict \w+)\s*$/.test(last)
@@ -84,7 +84,10 @@ export function formatOf(head: Excerpt): DumpFormat | undefined {
   return FORMATS.find(({start}) => start.test(head))
 }
 
-/** True for a file without data. sqlite3 dumps a database that does not exist as an empty transaction. */
+/**
+ * True if a database dump has no data. This includes an empty transaction, which sqlite3 prints when the database does
+ * not exist.
+ */
 export function isEmptyDump(head: Excerpt): boolean {
   return /^\s*(?:PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;\s+COMMIT;\s*)?$/.test(head)
 }

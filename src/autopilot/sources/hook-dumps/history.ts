@@ -22,7 +22,7 @@ const MAX_AGE_SECONDS = 32 * 86_400
  */
 const WRITES_TO_CONFIRM = 2
 
-/** A dump in the previous backup. */
+/** A database dump file that the previous backup has recorded. */
 export interface KnownDump extends DumpRecord {
   readonly name: string
   readonly problem?: string | undefined
@@ -31,11 +31,11 @@ export interface KnownDump extends DumpRecord {
 
 export interface FoundFile {
   readonly path: string
-  /** The modification time, in seconds since 1970, by the clock of the host. */
+  /** The file's modification time by the host's clock, in seconds since 1970. */
   readonly modifiedAt: number
 }
 
-/** A possible dump file that has changed since the previous backup, and was checked for damage. */
+/** A file that may be a database dump. It has changed since the previous backup, and has been checked for damage. */
 export interface CheckedDump extends FoundFile {
   readonly name: string
   /** False if the file was written before the `pre` hook started. */
@@ -57,8 +57,8 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
 }
 
 /**
- * Infers a dump's history from backups made by older homelab versions. Those did not mark files as dumps, and only
- * noted when the `pre` hook failed to write one.
+ * Infers how regularly a database dump was written, from backups made by older homelab versions. Those versions did not
+ * mark files as dumps. They only recorded when the pre-backup hook failed to write one.
  */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
@@ -75,7 +75,7 @@ function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRe
 export interface DumpScan {
   readonly known: readonly KnownDump[]
   readonly checked: readonly CheckedDump[]
-  /** The files that were found, including the unchanged files of known dumps. */
+  /** All possible database dump files that were found, including known dumps that have not changed. */
   readonly found: readonly FoundFile[]
   readonly startedAt: number
   readonly isFirstBackup: boolean
@@ -121,13 +121,14 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // If a dump was missing from the previous backup, restart its count of consecutive appearances. It may be a weekly
-  // dump, which should not be expected in every backup.
+  // If a database dump was missing from the previous backup, reset the count of consecutive backups that had it. It may
+  // be a weekly dump, which should not be expected in every backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // A file normally counts as the hook's dump only after several backups. In the first backup, accept a likely dump
-  // immediately, so that a hook failure is noticed from the second backup on.
+  // A file normally counts as a database dump only after the pre-backup hook has written it several times. In a
+  // service's first backup, once is enough if the file looks like a dump. A failing hook is then noticed from the
+  // second backup on.
   const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}

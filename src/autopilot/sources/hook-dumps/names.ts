@@ -45,7 +45,8 @@ export function likelihoodOf(path: string, root: string, contents: Contents | un
   if (format === 'sqlite') return DUMP_WORD.test(posix.basename(path)) || path.endsWith('.bak') ? 'likely' : 'no'
   if (format === 'sql' || TAR_NAME.test(path)) return 'likely'
   const isArchive = format !== undefined || contents?.isCompressed === true
-  // Office documents are zip archives, too.
+  // Do not treat a file as a possible database dump just because it is a zip archive. Office documents are zip
+  // archives, too.
   const mayBeDump = hasArchiveName(path) || (isArchive && format !== 'zip')
   if (mayBeDump && DUMP_WORD.test(name)) return 'likely'
   return isArchive && hasArchiveName(path) ? 'possible' : 'no'

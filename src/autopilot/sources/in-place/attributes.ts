@@ -11,7 +11,7 @@ import {listHost, type LiveFile, type RestoreSite} from './survey.js'
 import {ENTER} from './swap.js'
 import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
 
-/** Splits a path into a shell command that changes to its parent directory, and its quoted file name. */
+/** For a file path, returns a shell command that enters the parent directory, and the quoted file name to use there. */
 function enterParent(path: ByteString): [enter: string, name: string] {
   return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
 }
@@ -21,8 +21,8 @@ export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): bool
 }
 
 /**
- * Gives every path the wanted owner, mode and modification time. As with tar, only root restores owners. Fails like
- * `runCommand`.
+ * Sets the owner, mode and modification time of each restored file. As with tar, owners are restored only when running
+ * as root. Fails like `runCommand`.
  */
 export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): Async<void> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []

@@ -14,13 +14,16 @@ const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
 export interface Changes extends Survey {
   /** The existing paths that the restore moves aside. */
   readonly displaced: readonly ByteString[]
-  /** The paths that the restore takes from the backup. */
+  /** The paths that the restore has to extract from the backup. */
   readonly incoming: readonly ByteString[]
   readonly warnings: readonly string[]
 }
 
 export interface CompareOptions {
-  /** If false, files of the same size count as unchanged, so the comparison may miss some changes. */
+  /**
+   * True to compare file contents with the backup. If false, files of the same size count as unchanged, so some changes
+   * may be missed.
+   */
   readonly readsContents: boolean
   readonly onFile?: (file: LiveFile) => void
 }
@@ -31,8 +34,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const inodeOfGroup = new Map<string, string>()
 
   /**
-   * True if a file has the same hard links on the host as in the backup. Considers only the links that have been
-   * compared so far.
+   * True if a file is hard-linked to the same other files on the host as in the backup. Only files that have already
+   * been compared are considered.
    */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
@@ -121,7 +124,10 @@ function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   }
 }
 
-/** Replaces all hard links to a file together, so that they are linked again after the restore. */
+/**
+ * If one hard link to a file has to be restored, marks its other links for restoring too. Otherwise, they would no
+ * longer be linked afterwards.
+ */
 function replaceLinkGroups(tree: Tree): void {
   const changed = new Set<string | undefined>()
   for (const {linkGroup, state} of tree.values())

@@ -43,7 +43,7 @@ import {
 const CREATE_FOLDER = `find ${TEMPORARY}/ -maxdepth 1 -user "$(id -u)" -name "$name-??????" -mmin +1440 -exec rm -rf {} + 2>/dev/null || :
 printf '%s\\0' "$(mktemp -d "${TEMPORARY}/$name-XXXXXX")"`
 
-/** The data of a backup, or of the file or folder at `path` in it. */
+/** The data to restore: a whole backup, or only the file or folder at `path`. */
 export interface BackupSource {
   readonly path: string
   readonly stream: Stream
@@ -167,8 +167,8 @@ function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: strin
 }
 
 /**
- * Pipes an archive through `convert` into tar. Fails if the stream ends early, because tar itself accepts a truncated
- * archive.
+ * Extracts a backup archive with tar, after passing it through the `convert` function. Fails if the stream ends early,
+ * because tar itself would accept a truncated archive.
  */
 export function extractFrom(
   stream: Stream,

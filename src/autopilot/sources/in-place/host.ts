@@ -58,7 +58,9 @@ export function runCommand(
   return new ResultAsync(run())
 }
 
-/** Runs shell commands until one of them fails. A NUL ends each record of their output. */
+/**
+ * Runs shell commands on a host, and stops at the first failure. Their output must consist of NUL-terminated records.
+ */
 export function runScript(
   host: Host,
   action: string,

@@ -20,7 +20,7 @@ const BATCH_SIZE = 1000
  */
 const FILE_NAME = /^(\d{6})\.(open|done)\.json$/
 
-/** The changes that one attempt at a restore in place is about to make. */
+/** A record of the changes that one attempt at an in-place restore is about to make, so that they can be undone. */
 export interface Attempt {
   /** The ID of this restore attempt. It also names the folders into which replaced files are moved. */
   readonly id: string
@@ -64,7 +64,7 @@ export class Listing {
   }
 }
 
-/** Returns the paths that existed before a restore attempt. */
+/** Returns the service's files and folders as they were listed before a restore attempt changed them. */
 export function treeBefore({listing}: Attempt): Tree {
   const tree: Tree = new Map()
   for (const block of listing) {

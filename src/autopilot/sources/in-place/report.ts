@@ -8,7 +8,7 @@ import {toText, type ByteString} from '../../programs/tar-format.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
 
-/** A folder on the host of the service with files that a restore has moved aside. */
+/** A folder on the service's host into which a restore has moved the files that it replaced. */
 export interface Displaced {
   readonly folder: string
   /** The number of files that the restore moved aside, not counting directories. */

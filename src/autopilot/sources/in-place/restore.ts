@@ -31,7 +31,8 @@ export function restoreFiles(context: Context, payload: Payload, request: Reques
   const {autopilot, service} = context
   const {backup, part} = request
   const host = {host: service.host, programs: autopilot.programs}
-  // restic can extract files only on this machine.
+  // Let restic extract the files directly only if the service is on this machine, because restic cannot write to a
+  // remote host.
   const snapshot = service.host === undefined ? payload.snapshot?.files : undefined
   return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => {
     const source = {path: part?.path ?? '/', stream, snapshot}
@@ -43,9 +44,9 @@ export function restoreFiles(context: Context, payload: Payload, request: Reques
 }
 
 /**
- * Performs the restore in place.
- * @param metadataFolder absent for a single file or folder, which is restored without stopping the service or loading
- * databases
+ * Restores a service's files in place, at their original paths.
+ * @param metadataFolder absent when restoring a single file or folder, which needs neither stopping the service nor
+ * loading databases
  */
 function restore(context: Context, source: BackupSource, request: Request, metadataFolder?: string): Async<Outcome> {
   const {autopilot, service} = context

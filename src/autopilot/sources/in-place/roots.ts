@@ -34,7 +34,7 @@ export interface Limits {
    * contents.
    */
   readonly backedUp: readonly ByteString[]
-  /** Returns the failure for a file outside of the allowed folders. */
+  /** Returns the error for a backed-up file that lies outside the folders that a restore may write to. */
   foreign(path: string): Failure
 }
 
@@ -51,9 +51,9 @@ export interface Placement {
 }
 
 /**
- * Decides which paths a restore replaces, and where they are on the host. Symbolic links in the parents of the
- * service's folders are trusted and resolved. Fails with `refused` if any other link would be followed.
- * @param contents the files by their stored paths; emptied to save memory
+ * Decides which paths a restore replaces, and where they are on the host. Follows symbolic links only in the parent
+ * directories of the service's folders. Fails with `refused` if any other link would have to be followed.
+ * @param contents the files by their paths in the backup. This map is emptied to save memory.
  */
 export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
   return safeTry(async function* () {
@@ -88,8 +88,8 @@ export function planPlacement(contents: Tree, limits: Limits, host: Host): Async
 }
 
 /**
- * Removes the parent directories of the backed-up paths from the files to restore, and returns them. An example is /srv
- * in a backup of /srv/photos.
+ * Removes the directories above the backed-up paths from the list of files to restore, and returns them. For example,
+ * /srv is removed from a backup of /srv/photos.
  */
 function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   const complete = new Set(backedUp)
@@ -107,8 +107,8 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
 }
 
 /**
- * Returns the paths at which a restore starts: the top-level paths of the backup, and any folder that has moved on the
- * host independently of its parent.
+ * Returns the paths in the backup whose location on the host must be looked up separately. These are the top-level
+ * paths, and any folder that has since been moved away from its parent.
  */
 function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {
@@ -146,7 +146,7 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): A
       if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
       const top = rebase(topName, parentOf(topName), parent)
       const gap = kinds.findIndex((kind) => kind !== 'directory')
-      // If a parent directory was deleted, restore that too.
+      // If a parent directory of the path no longer exists on the host, restore that directory too.
       const start = between[gap] ?? stored
       const name = rebase(start, folder, topName)
       if (gap >= 0 && kinds[gap] !== 'missing')
@@ -176,7 +176,8 @@ function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<v
     if (roots.has(path)) continue
     const parent = parentOf(path)
     const type = tree.get(parent)?.type
-    // The loop adds parent directories to the collection on purpose, so that it visits them too.
+    // Add a missing parent directory to the tree while iterating over it, so that the loop also checks that directory's
+    // parent.
     if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
     else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
   }

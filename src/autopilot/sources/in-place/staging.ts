@@ -145,8 +145,8 @@ export function stage(
   }
 
   /**
-   * Yields the shell commands that finish an extraction. They create missing parent directories, and rename paths that
-   * have a different name on the host.
+   * Yields the shell commands to run after extracting files from a backup. They create missing parent directories, and
+   * rename files whose path on the host differs from that in the backup.
    */
   function* completions(): Generator<ByteString> {
     for (const [path, {mode, state, type}] of tree)

@@ -23,8 +23,8 @@ export interface Steps extends RestoreSteps {
 }
 
 /**
- * Returns the folders and files that an in-place restore may write to. Not used for services that have their own
- * `prepareRestore`. Fails like `ServiceFiles.restorable` or `ServiceFiles.paths`.
+ * Returns the folders and files that an in-place restore may write to. Service types that implement `prepareRestore` do
+ * not use this function. Fails like `ServiceFiles.restorable` or `ServiceFiles.paths`.
  */
 export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
@@ -33,7 +33,7 @@ export function restorableOf({autopilot: {programs}, files, service}: Context): 
 /**
  * Returns the steps that stop and start a service around a restore. Fails like `ServiceFiles.prepareRestore` or
  * `restorableOf`.
- * @param backup absent for a single file or folder, which is restored while the service runs
+ * @param backup undefined if only one file or folder is restored, in which case the service keeps running
  */
 export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
   const {autopilot, files, service} = context
@@ -88,8 +88,9 @@ export function whileStopped<T>(
 }
 
 /**
- * Fails with `refused` if a program is still using a database within the restored paths.
- * @param directories data directories that count even if their contents are no longer recognizable
+ * Fails with `refused` if a running program is using a database in the paths to be restored.
+ * @param directories known database directories, which are checked even if their contents no longer look like a
+ * database
  */
 export function checkDatabasesClosed(site: RestoreSite, directories: readonly ByteString[]): Async<void> {
   const {exclude, host, programs, protectedPaths, roots} = site

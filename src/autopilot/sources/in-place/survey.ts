@@ -42,7 +42,7 @@ export interface RestoreSite extends Host, Scope {
 export interface LiveFile extends Attributes {
   readonly path: ByteString
   readonly type: string
-  /** The time of the last status change, in seconds since 1970. */
+  /** When the file's contents or metadata last changed, in seconds since 1970. */
   readonly ctime: number
   readonly size: number
   readonly device: string
@@ -66,8 +66,8 @@ export interface Survey {
 }
 
 /**
- * Lists everything within the restored paths on the host, each directory before its contents. Follows no symbolic
- * links. Fails like `runCommand`.
+ * Lists the files that currently exist on the host under the paths to restore. Each directory comes before its
+ * contents, and symbolic links are not followed. Fails like `runCommand`.
  */
 export function listHost(
   site: RestoreSite,
@@ -173,7 +173,10 @@ export function survey(
   })
 }
 
-/** Fails with `refused` if a path that has to be replaced cannot be moved. */
+/**
+ * Checks that the paths that a restore replaces can be moved aside. Fails with `refused` if one cannot, such as a mount
+ * point.
+ */
 export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Result<void, Failure> {
   const stuck = paths.find((path) => pinned.has(path))
   if (stuck === undefined) return ok()

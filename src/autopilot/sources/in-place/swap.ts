@@ -102,8 +102,8 @@ export function createDisplacedFolders(
  * even the files needed for an SSH login can be replaced. Ctrl-C does not stop the script. Fails like `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
-  // Also move aside any file that is in the way of a restored file. Such a file may have been created after the host
-  // was compared with the backup.
+  // Also move aside anything that now exists at the path of a restored file. It may have been created after the host's
+  // files were compared with the backup.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {

@@ -33,31 +33,31 @@ export interface DesiredFile extends Partial<Attributes> {
   readonly dataBytes?: number
   /** The checksum of a file, or the target of a symbolic link. Absent if it is unknown. */
   readonly content?: string | undefined
-  /** The extended attributes and ACLs of the `TarEntry`, as JSON. */
+  /** The file's extended attributes and ACLs from the tar archive, as JSON. */
   readonly extended?: string | undefined
   /** An ID that all hard links to one file share. */
   linkGroup?: string | undefined
-  /** Set if the path must be replaced entirely, without comparing its current contents. */
+  /** Set if the restore must replace this file or folder entirely, without comparing it with the backup first. */
   isForced?: true
-  /** How the file on the host compared with the backup in the latest comparison. */
+  /** Whether the file on the host matched the backup when they were last compared. */
   state: 'different' | 'missing' | 'same'
 }
 
 export type Tree = Map<ByteString, DesiredFile>
 
-/** A top-level file or folder that a restore resets to its state in the backup. */
+/** A file or folder that is restored together with everything below it. */
 export interface Root {
-  /** The path in the backup. */
+  /** The path of the file or folder in the backup. */
   readonly stored: ByteString
   /** The path on the host as written in the config file. Exclude patterns are matched against this form. */
   readonly name: ByteString
   /** The path on the host, with symbolic links in its parent directories resolved. */
   readonly path: ByteString
-  /** The service's backed-up folder that contains `path`. It is often the same as `path`. */
+  /** The backed-up folder that contains the path being restored. The two are often the same. */
   readonly top: ByteString
   /**
-   * False if the parent of the service's folder cannot hold the files that the restore moves aside, for example because
-   * it is read-only.
+   * A restore normally moves the files that it replaces into the parent of the backed-up folder. False if that parent
+   * is unusable, for example because it is read-only.
    */
   readonly hasUsableParent: boolean
 }
@@ -80,19 +80,19 @@ export function parentOf(path: ByteString): ByteString {
   return path.slice(0, path.lastIndexOf('/')) || '/'
 }
 
-/** Returns a path, and then the directories above it. */
+/** Yields a path, followed by each of its parent directories up to `/`. */
 export function* upwardsFrom(path: ByteString): Generator<ByteString> {
   for (let current = path; current !== '/'; current = parentOf(current)) yield current
   yield '/'
 }
 
-/** Returns the path itself or the closest directory above it that is in a set. */
+/** Returns the innermost of the given folders that contains or equals a path. */
 export function innermost(path: ByteString, folders: {has(path: ByteString): boolean}): ByteString | undefined {
   for (const folder of upwardsFrom(path)) if (folders.has(folder)) return folder
   return undefined
 }
 
-/** Rewrites a path within the folder `from` to the same relative path within `to`. */
+/** Replaces the leading folder `from` in a path with the folder `to`. */
 export function rebase(path: ByteString, from: ByteString, to: ByteString): ByteString {
   if (from === to) return path
   if (path === from) return to
@@ -110,7 +110,7 @@ export function databaseOf(path: ByteString): ByteString | undefined {
   return suffix && path.slice(0, -suffix.length)
 }
 
-/** Copies a string. A substring would keep the whole chunk in memory from which it was cut. */
+/** Makes a real copy of a string. A substring would keep the much larger string that it was cut from in memory. */
 export function copyString(text: ByteString): ByteString {
   return Buffer.from(text, 'latin1').toString('latin1')
 }
@@ -123,7 +123,10 @@ export function shortChecksum(sha256: Buffer): string {
   return sha256.toString('latin1', 0, CHECKSUM_BYTES)
 }
 
-/** Reads the contents of a file from an archive. Returns their checksum, in which holes count as zeros, and their size without holes. */
+/**
+ * Reads one file from a tar archive, and returns its checksum and data size. Sparse holes count as zeros in the
+ * checksum, and are not included in the size.
+ */
 export async function checksumEntry(entry: TarEntry, take: Take): Promise<{content: string; dataBytes: number}> {
   const hash = createHash('sha256')
   let position = 0

@@ -38,8 +38,8 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // If every attempt of the restore covered the same single file or folder, report that path. Otherwise, report the
-    // undo as affecting the whole service.
+    // Report the undo as limited to one file or folder only if every attempt of the restore was limited to that path.
+    // Otherwise, it affects the whole service.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -126,8 +126,8 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 }
 
 /**
- * Undoes one restore attempt.
- * @param stores an output list, which receives the folders that the restored files are moved to
+ * Undoes one attempt of an in-place restore, and moves the restored files aside.
+ * @param stores the folders that now hold those files are appended to this list
  */
 function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {

@@ -58,8 +58,8 @@ export function withArrayChecks(
   const destinations = files === undefined ? [] : destinationFolders(service, settings)
 
   /**
-   * Applies each exclusion to all paths of an Unraid share, on every disk and pool. This covers excluded folders and
-   * backup destinations.
+   * Returns the service's settings with more exclude patterns. An Unraid share is also visible under each disk and
+   * pool, so excluded folders and backup destinations must be excluded under those paths too.
    */
   function withAliases(state: ServerState): ServiceSettings {
     const excluded = [...service.exclude.filter((pattern) => isWithin(pattern, '/mnt/user')), ...destinations]
@@ -73,7 +73,10 @@ export function withArrayChecks(
     return requireArray(service, programs).andThen((state) => work(sourceOf(withAliases(state)), state))
   }
 
-  /** Fails with `config-invalid` if excluding the destinations would exclude a whole path of the service. */
+  /**
+   * Fails with `config-invalid` if one of the paths to back up lies inside a backup destination. Destinations are
+   * excluded from backups, so that path would be skipped entirely.
+   */
   function checkSeparate(): Async<void> {
     if (files === undefined || destinations.length === 0) return okAsync()
     return new ResultAsync(files.paths(service, programs)).andThen((paths) => {
@@ -106,15 +109,15 @@ export function withArrayChecks(
       candidates.length === 0 ? okAsync([]) : query(WITH_FILES, ['sh', ...candidates], service.host, programs)
     const inner = destinations.filter((folder) => roots.some((root) => isWithin(folder, sharePath(root))))
     return stray.map((paths) => [
-      ...inner.map((name) => ({name, leftOut: 'it is a backup destination', isIntended: true as const})),
+      ...inner.map((name) => ({name, leftOut: 'this folder is a backup destination', isIntended: true as const})),
       ...unreadableMounts(roots, state).map((name) => ({
         name,
-        leftOut: 'it cannot be mounted, so any files of the service on it are missing',
+        leftOut: 'the disk cannot be mounted, so any files that the service keeps on it are missing',
         remedy: 'repair its filesystem',
       })),
       ...paths.map((name) => ({
         name,
-        leftOut: 'it is the same folder of the share on another disk',
+        leftOut: 'this part of the share is on another disk',
         remedy: `use ${sharePath(name)} as the path, or let the Unraid mover bring these files back`,
       })),
     ])

@@ -45,7 +45,7 @@ export function bootDevice(service: ServiceSettings, autopilot: Autopilot): Sour
 }
 
 /**
- * Fails with `refused` if a restore would overwrite the disk assignments.
+ * Fails with `refused` if restoring Unraid's boot device would overwrite the files that assign disks to array slots.
  * @param roots the paths in the backup
  */
 export function checkAssignments(

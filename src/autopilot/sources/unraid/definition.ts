@@ -50,8 +50,8 @@ const definitionSchema = z.object({
   version: z.literal(1),
   template: z.object({file: z.string().check(z.regex(FILE_NAME)), text: z.string()}),
   /**
-   * The autostart entry. Absent if the container does not start with the array. `after` lists the containers that start
-   * before it.
+   * The container's entry in Unraid's autostart list. Absent if the container does not start automatically. `after`
+   * lists the containers that start before it.
    */
   autostart: z.optional(
     z.object({
@@ -69,8 +69,8 @@ export interface Definition {
 }
 
 /**
- * Returns the template of a container, the reason why it has none, or undefined if Unraid did not create the container.
- * Fails like `Programs.run`.
+ * Returns a container's Unraid template, or a string that explains why it has none. Returns undefined if Unraid did not
+ * create the container. Fails like `Programs.run`.
  */
 export function currentTemplate(server: Server, name: string): Async<Template | string | undefined> {
   return safeTry(async function* () {
@@ -81,7 +81,8 @@ export function currentTemplate(server: Server, name: string): Async<Template | 
 }
 
 /**
- * Returns the text of `DEFINITION_FILE` for a container, or undefined if it has no template. Fails like `Programs.run`.
+ * Returns a container's Unraid template and autostart entry as the text to store in its backup (`DEFINITION_FILE`).
+ * Returns undefined if the container has no template. Fails like `Programs.run`.
  */
 export function describeDefinition(server: Server, name: string): Async<string | undefined> {
   return safeTry(async function* () {

@@ -6,7 +6,7 @@ import {pathInShare} from '../../state/backup-folder.js'
 
 type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
 
-/** Returns the destinations that are on the shares of a service's server, as paths below /mnt/user. */
+/** Returns the backup destinations that are on the same Unraid server as a service, as paths below /mnt/user. */
 export function destinationFolders(service: Pick<ServiceSettings, 'host'>, {backup, copies}: Destinations): string[] {
   return [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => folderOnServer(service, settings) ?? [])
 }

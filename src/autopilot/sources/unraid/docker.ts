@@ -103,8 +103,8 @@ export function reconnect({container, host}: ServiceSettings, programs: Programs
 }
 
 /**
- * Returns a service's project in Unraid's Compose plugin, if there is one. Also remembers how the plugin runs Compose
- * for that project, unless that is already known. Fails like `readComposePlugin`.
+ * Looks up a service's project in Unraid's Compose plugin. Also saves the Compose options that the plugin uses for the
+ * project, unless they are already saved. Fails like `readComposePlugin`.
  */
 export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
   const {compose: path, host, project: name} = service
@@ -121,8 +121,8 @@ export function pluginProject(service: ServiceSettings, programs: Programs): Asy
 }
 
 /**
- * Lets Unraid create a container from its template. If that container would differ from the backed-up one, uses the
- * Docker settings in the backup instead.
+ * Recreates a Docker container from its Unraid template. If the result would differ from the backed-up container, uses
+ * the Docker settings from the backup instead.
  */
 function fromTemplate(definition: Definition): Recreate {
   const {template} = definition
@@ -144,7 +144,7 @@ function fromTemplate(definition: Definition): Recreate {
         return recreateContainers(record, images, server).map(() => warnings)
 
       if (present !== undefined && !isManaged(present.labels))
-        return withoutUnraid('Unraid would delete the current container, which it does not manage')
+        return withoutUnraid('Unraid does not manage the current container, and would delete it')
       if (mounts.some((mount) => isAnonymousVolume(mount)))
         return withoutUnraid('the container has an anonymous volume, which Unraid would not reattach')
       const drift = templateDrift(template, image.name, mounts)

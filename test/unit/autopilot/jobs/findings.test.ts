@@ -52,7 +52,7 @@ describe('findings and alerts', () => {
       expect(alerts).to.have.length(1)
       expect(alerts[0])
         .to.match(/^backup_notice db: The backup shrank/)
-        .and.contain(`Finding ${finding!.id} keeps the last backup before this change from deletion.\nSince `)
+        .and.contain(`Finding ${finding!.id} protects the last backup made before this change from deletion.\nSince `)
 
       const runs = await lab.nights(4)
       expect(await lab.scan()).to.include({state: 'ok', sizeBytes: 25 * MIB})

@@ -108,9 +108,9 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect(early.back).to.include.members(['role Operator', 'user ann@pve', 'interface pve/vmbr7', 'sdn-vnet guests'])
     expect(applied.back).to.include.members(['vm 100', 'firewall guest/100', 'acl /vms/100', 'backup-job nightly'])
     const manual = textOf([...first.manual, ...early.manual, ...late.manual, ...applied.manual])
-    expect(manual).to.contain('user ann@pve needs a new password')
-    expect(manual).to.contain('storage vault is not created')
-    expect(manual).to.contain('ha-resource vm:101 is not restored')
+    expect(manual).to.contain('user ann@pve the user needs a new password')
+    expect(manual).to.contain('storage vault the storage is not created')
+    expect(manual).to.contain('ha-resource vm:101 this resource is not restored')
 
     const now = await rawCluster(target)
     expect(now['/nodes/pve/dns']).to.eql(fresh['/nodes/pve/dns'])
@@ -140,7 +140,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     target.meddle = ({method}) => (method === 'POST' && [2, 3].includes(writes().length) ? {answer} : undefined)
     const {back, manual} = await apply(storages)
     expect(back).to.eql(['storage files'])
-    expect(textOf(manual)).to.contain('storage nas is disabled')
+    expect(textOf(manual)).to.contain('storage nas the storage is disabled')
     expect((await plan({guests})).guests[0]?.storages).to.eql({nas: 'local-zfs'})
   })
 
@@ -170,7 +170,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     })
     expect(guests[0]).to.deep.include({state: 'restore', without: ['mp0']})
     const note = manual.find(({subject}) => subject === 'lxc 200')
-    expect(note?.message).to.equal('is restored without mp0: /mnt/media/films does not exist')
+    expect(note?.message).to.equal('the guest is restored without mp0: /mnt/media/films does not exist')
     expect(note?.hint).to.contain('pct set 200 --mp0 /mnt/media/films,mp=/films')
   })
 

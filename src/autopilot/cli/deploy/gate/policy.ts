@@ -10,7 +10,7 @@ import {deployAllows, type AutopilotSettings} from '../../../settings/settings.j
 import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'
 
-/** Operations that the deployed autopilot's SSH key may run on the nodes, for one purpose. */
+/** One permission of the deployed autopilot's SSH key: a group of operations that the key may run on the nodes. */
 export interface NodeGrant {
   /**
    * Describes this SSH permission in the plan that `deploy` prints. The text completes the sentence "the key may …".

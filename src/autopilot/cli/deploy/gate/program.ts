@@ -14,8 +14,8 @@ export interface GateRule {
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * Restricts an SSH command to certain guests. `word` is the position of the VMID argument. `lines` must be present in
-   * that guest's config when the command runs.
+   * Restricts an SSH command to certain guests. The `word` field is the position of the VMID argument. The command is
+   * allowed only if that guest's config contains all of the given `lines`.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }

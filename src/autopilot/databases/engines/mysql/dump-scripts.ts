@@ -124,14 +124,14 @@ export const VARIABLES = [
   'default_authentication_plugin',
 ]
 
-/** A password hash that no known password matches. */
+/** A MySQL password hash that matches no known password. It is used to prevent logins to an account. */
 export const UNUSABLE_HASH = `*${'0'.repeat(40)}`
 
 export const SYSTEM_SCHEMAS = ['mysql', 'sys', 'information_schema', 'performance_schema']
 
 /**
- * The storage engines that keep rows in the data directory. Others keep them in memory, in other tables or on other
- * servers.
+ * The MySQL storage engines that keep their rows in the data directory. Other engines keep rows in memory, in other
+ * tables or on other servers.
  */
 const STORING_ENGINES = ['InnoDB', 'MyISAM', 'Aria', 'CSV', 'ARCHIVE', 'ROCKSDB']
 

@@ -12,7 +12,7 @@ const SYSTEM_AUTHORITIES = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/
 
 export interface Reply {
   readonly status: number
-  /** The beginning of the response body. */
+  /** The beginning of the HTTP response body. */
   readonly body: string
 }
 

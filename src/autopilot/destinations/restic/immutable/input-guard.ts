@@ -35,8 +35,8 @@ export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   )
   return createFolder().map((folder) => ({
     program: {...program, command: 'sh', args: ['-c', RELAY, folder, program.command, ...program.args]},
-    // A failure to write this file needs no handling. The wrapper script then kills the program, which is reported as
-    // an error.
+    // Ignore a failure to write the file that marks the input as complete. Without that file, the wrapper script kills
+    // the program, and that is reported as an error.
     confirm: Result.fromThrowable(() => fs.writeFileSync(path.join(folder, 'complete'), '')),
   }))
 }

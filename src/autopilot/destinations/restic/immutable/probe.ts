@@ -54,8 +54,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
-    // Test the other folders by deleting a file that does not exist. An append-only server refuses the deletion before
-    // it looks for the file.
+    // Test that the other repository folders are append-only by deleting a file that does not exist. An append-only
+    // server refuses the deletion before it looks for the file.
     for (const folder of FOLDERS.slice(1)) {
       const reply = yield* probeIn(folder)('DELETE')
       if (reply.status === 404 || !(yield* isRefusal(reply))) return ok(allowed(`deleting files in ${folder}/`))
@@ -81,13 +81,13 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
     // read the policy, which a backup-only key cannot do.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
-    return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy') : REFUSED)
+    return ok(isAdministrator ? allowed('reading the bucket policy, and probably removing it') : REFUSED)
   })
 }
 
 /**
- * Tries to delete and overwrite one test file. Versioning in a bucket does not count as protection, because restic
- * cannot read old versions.
+ * Tests whether a repository is immutable by trying to overwrite and delete one test file. Bucket versioning does not
+ * count as protection, because restic cannot read old versions.
  */
 function probeObject(request: SendToObject): Async<ProbeResult> {
   return safeTry(async function* () {

@@ -9,8 +9,8 @@ const DEFAULT_REGION = 'us-east-1'
 
 export interface Bucket {
   /**
-   * Sends a signed request for one object.
-   * @param key relative to the repository
+   * Sends a signed S3 request for one object in the bucket.
+   * @param key the object's path, relative to the repository
    */
   object(method: Request['method'], key: string, body?: string): Async<Reply>
   policy(): Async<Reply>
@@ -56,7 +56,8 @@ export function signedHeaders(
   now: Date,
 ): Record<string, string> {
   const time = now.toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  // The signature needs the headers sorted by name. A bucket with Object Lock rejects uploads without a checksum.
+  // Keep these headers sorted by name, as the AWS signature requires. `content-md5` is needed because a bucket with
+  // Object Lock rejects uploads without a checksum.
   const headers = {
     ...(body !== '' && {'content-md5': createHash('md5').update(body).digest('base64')}),
     host: url.host,

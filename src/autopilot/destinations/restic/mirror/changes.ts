@@ -30,7 +30,7 @@ export class PackedList {
     this.#last = []
   }
 
-  /** Yields the files from position `start` on. */
+  /** Iterates over the file list, starting at index `start`. */
   *from(start = 0): Generator<PackedFile, undefined> {
     const first = Math.floor(start / FILES_PER_BLOCK)
     for (let index = first; index <= this.#blocks.length; index++) {

@@ -9,10 +9,13 @@ export const INDEX_FILE = '/.homelab-index.jsonl'
 export interface IndexEntry extends TarEntry {
   /** Checksum of a regular file. The holes of a sparse file count as zeros. */
   readonly sha256?: string | undefined
-  /** See `ListedFile.fingerprint`. */
+  /** A value that changes whenever the file's contents or metadata change. See `ListedFile.fingerprint`. */
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
-  /** A number that distinguishes versions of a file with the same size and modification time. See `mirrorTime`. */
+  /**
+   * A version number for a file that changed although its size and modification time did not. `mirrorTime` adds it to
+   * the file's time, so that restic notices the change.
+   */
   readonly revision?: number | undefined
 }
 
@@ -34,8 +37,9 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 }
 
 /**
- * Returns a function that turns repeated entries for the same inode into hard links to the first one. This also works
- * in a partial restore, because the snapshot stores the contents under every name.
+ * Returns a function that restores hard links in a file list: each further entry with the same inode becomes a link to
+ * the first. This also works when only some files are restored, because the snapshot stores the contents under every
+ * name.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()

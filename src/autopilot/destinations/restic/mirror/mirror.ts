@@ -53,7 +53,10 @@ export class Mirror {
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /** Path of the file that stores the tree ID of the restic snapshot to which the cached file index belongs. */
+  /**
+   * Path of the file that records which restic snapshot the cached file index describes. It holds the snapshot's tree
+   * ID.
+   */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -229,8 +232,8 @@ export class Mirror {
 }
 
 /**
- * Increments a downloaded file's revision number if its size and modification time match the previous version. This
- * forces restic to read the file, which it would otherwise skip as unchanged.
+ * Makes restic reread a downloaded file whose size and modification time are unchanged, by incrementing the file's
+ * revision number. restic would otherwise skip the file.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)
@@ -239,7 +242,7 @@ function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexE
     : entry
 }
 
-/** Writes the contents of an entry to a new file, and returns their SHA-256. */
+/** Saves the contents of a tar entry as a new file, and returns their SHA-256. */
 async function saveFile(file: string, entry: TarEntry, take: Take): Promise<string> {
   const hash = createHash('sha256')
   const descriptor = fs.openSync(file, 'wx', 0o600)
@@ -268,7 +271,7 @@ function hashZeros(hash: Hash, length: number): void {
   for (let left = length; left > 0; left -= ZEROS.length) hash.update(ZEROS.subarray(0, left))
 }
 
-/** Writes lines to a new file in large pieces. */
+/** Writes lines to a new file, and buffers them to reduce the number of writes. */
 class LineWriter {
   readonly #hash = createHash('sha256')
   #pending = ''
@@ -280,7 +283,7 @@ class LineWriter {
     if (this.#pending.length > 2 ** 16) this.#flush()
   }
 
-  /** Finishes the file, and returns its SHA-256. */
+  /** Writes the remaining buffered lines, and returns the file's SHA-256. */
   end(): string {
     this.#flush()
     return this.#hash.digest('hex')

@@ -20,11 +20,13 @@ import {
 import {toText} from '../../../programs/tar-format.js'
 import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
 
-/** Reads one snapshot. */
+/** Reads files from one restic snapshot. */
 export interface SnapshotReader {
-  /** Passes the contents of a file to `sink`, or a tar archive with the contents of a directory. */
+  /** Streams a path from the snapshot to `sink`. A file is sent as it is, and a directory as a tar archive. */
   dump(path: string, sink: Sink): Async<void>
-  /** Records that the snapshot's files do not match its index file, and fails with `check-failed`. */
+  /**
+   * Records the snapshot as damaged because its files do not match its index file. Always fails with `check-failed`.
+   */
   damaged(reason: string): Async<never>
 }
 
@@ -40,7 +42,10 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
   }
 }
 
-/** Lists the files of a snapshot, with their checksums, from its index. Fails like `SnapshotReader.dump`. */
+/**
+ * Lists the files of a restic snapshot with their checksums, by reading the index file stored in the snapshot. Fails
+ * like `SnapshotReader.dump`.
+ */
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<readonly FileEntry[]> {
   const {add, files} = fileCollector(query)
   const sink: Sink = async (index) => {
@@ -52,10 +57,11 @@ export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<r
 
 function readArchive(reader: SnapshotReader, root: string, sink: Sink): Async<void> {
   return safeTry(async function* () {
-    // Keep the entries compressed. For 400,000 files, they then take about 30 MB.
+    // Keep the snapshot's file list compressed in memory. A list of 400,000 files then takes about 30 MB.
     const packed: Buffer[] = []
     let needed = 'nothing' as 'directory' | 'file' | 'nothing'
-    // A name that is not valid UTF-8 cannot be passed to restic, so read its parent directory instead.
+    // restic cannot be given a path that is not valid UTF-8. For such a path, read the nearest parent directory with a
+    // valid name instead.
     const target = root.replace(/\/[^/]*\uFFFD.*/s, '') || '/'
     async function* select(index: Chunks): AsyncGenerator<string> {
       let lines = ''
@@ -107,7 +113,7 @@ async function* toBuffers(texts: AsyncIterable<string>): AsyncGenerator<Buffer> 
 
 /** The output of `restic dump`. */
 interface Contents {
-  /** Skips to the data of a file. */
+  /** Skips ahead in the output of `restic dump` to the contents of the given file. */
   find(entry: IndexEntry): Promise<Take>
   end(): Promise<void>
 }

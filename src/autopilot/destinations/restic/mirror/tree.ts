@@ -3,21 +3,21 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * The number of file revisions that fit into one second. A staged file's revision is encoded in the fraction of its
- * modification time. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same time.
+ * A file in the staging folder has a revision number, stored in the fractional seconds of its modification time. This
+ * is the number of possible revisions. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
 const MAX_SECONDS = 2 ** 31 - 2
 /**
- * A sparse placeholder file counts as empty if it uses at most this many disk blocks. Some filesystems report a few
- * blocks even for a file without data.
+ * A sparse file counts as having no data if it uses at most this many disk blocks. Some filesystems report a few blocks
+ * even for a file without data.
  */
 const MAX_PLACEHOLDER_BLOCKS = 16
 
 /**
- * Returns the modification time to give a file in the staging folder, in seconds. restic uses this time and the size to
- * decide whether the file has changed.
+ * Returns the modification time to set on a file in the staging folder, in seconds. restic detects changed files by
+ * their modification time and size.
  */
 export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
   return Math.min(Math.max(Math.floor(Number(mtime)), 0), MAX_SECONDS) + revision / REVISIONS
@@ -27,7 +27,7 @@ interface OpenDirectory {
   /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
   /**
-   * The names in this directory that have not been seen in the new file list yet. Any that remain at the end are
+   * The existing entries of this directory that have not appeared in the new file list yet. Those that never appear are
    * deleted.
    */
   readonly unclaimed: Set<ByteString>
@@ -132,8 +132,8 @@ export class MirrorTree {
   }
 
   /**
-   * Makes a path available for a new entry by deleting any existing file there. If `canStay` accepts the existing file,
-   * keeps it and returns its stats instead.
+   * Deletes any existing file at a path in the staging folder, so that a new one can be created there. If `canStay`
+   * returns true for the existing file, the file is kept and its stats are returned.
    */
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
@@ -165,8 +165,8 @@ export class MirrorTree {
   }
 
   /**
-   * Sets a staged file's owner, mode and time, so that a plain `restic restore` gives the right metadata. The mode is
-   * widened if necessary, so that the owner can still back up and update the file.
+   * Copies the original owner, mode and modification time to a file in the staging folder, so that a plain `restic
+   * restore` restores them. The owner always gets enough permissions to back up the file.
    */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
     const {gid, type, uid} = entry
@@ -185,6 +185,6 @@ export class MirrorTree {
     if (stats.mtimeMs === time * 1000) return
     fs.lutimesSync(file, time, time)
     if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000)
-      throw new Error('its filesystem does not store exact modification times')
+      throw new Error("the folder's filesystem does not store exact modification times")
   }
 }

@@ -31,7 +31,7 @@ const MANY_FILES = 1000
 
 const CONTENT_MISMATCH = failure(
   'check-failed',
-  'the contents that restic read differ from the fetched files of the service',
+  'the data that restic stored differs from the files downloaded from the service',
 )
 
 interface Transfer {
@@ -98,8 +98,8 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // An interrupted backup leaves an unsigned snapshot. Trust it as the parent snapshot only if its tree ID matches
-    // the one recorded on this machine.
+    // An interrupted backup leaves an unsigned restic snapshot. Use it as the base of the next incremental backup only
+    // if its tree ID matches the ID recorded on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -118,9 +118,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // If many files changed, take one extra snapshot at the end. Uploaded files are replaced with empty placeholders,
-    // which changes their ctime. Without the extra snapshot, those metadata changes would enlarge the next backup and
-    // all of its copies.
+    // If many files changed, take one extra restic snapshot at the end. After the upload, each file in the staging
+    // folder is replaced with an empty placeholder, which changes its ctime. The extra snapshot records these changes
+    // now, so that they do not enlarge the next backup and its copies.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -156,7 +156,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   return withCleanup(transferred, async () => meter?.end())
 }
 
-/** Wraps a file source to report progress: the bytes read so far, across all batches. */
+/** Wraps a set of files to back up, so that reading them reports progress as the total number of bytes read. */
 function withMeter(source: FileSet, meter: Meter): FileSet {
   let bytes = 0
   async function* count(chunks: Chunks): Chunks {
@@ -174,7 +174,7 @@ function withMeter(source: FileSet, meter: Meter): FileSet {
 }
 
 function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirror): Async<readonly PackedFile[]> {
-  // Leave a safety margin, because files may grow between being listed and being read.
+  // Keep each batch of files well below the size limit, because files may grow after they were listed.
   const targetBytes = Math.min(maxBytes * 0.75, MAX_BATCH_BYTES)
   const batch: PackedFile[] = []
   let bytes = 0
@@ -208,15 +208,15 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // An incomplete backup can mean that the parent snapshot has lost a file's data. restic then reads the file from
-    // the staging folder, which has only an empty placeholder for it.
+    // restic may report an incomplete backup because a file's data is missing from the parent snapshot. In that case,
+    // restic has read the file from the staging folder instead, where it is only an empty placeholder.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // Check that restic read exactly as many files as were fetched. If it read more, it has stored an empty placeholder
-    // as real data. Its summary counts each file that it read as new or changed.
+    // Check that restic read exactly as many files as were fetched from the host. If it read more, it has backed up an
+    // empty placeholder instead of a real file. restic counts each file that it reads as either new or changed.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })

@@ -19,7 +19,7 @@ const STATUS_COMMANDS: ReadonlyMap<string | undefined, Pass> = new Map([
 
 const statusSchema = z.object({bytes_done: z.optional(z.number()), total_bytes: z.optional(z.number())})
 const JSON_STATUS = '{"message_type":"status"'
-/** Status lines in text form start with the elapsed time. */
+/** Matches restic's plain-text status lines, which start with the elapsed time. */
 const TEXT_STATUS = /^\[[\d:]+\] /
 const PACKS = / (\d+) \/ (\d+) packs(?: copied| repacked)?$/
 const RESTORED = / ([\d.]+ \w+), total \d+ \S+ ([\d.]+ \w+)/

@@ -9,12 +9,12 @@ import {isSelected, type Selection} from './slices.js'
  */
 export class CheckCache {
   /**
-   * Creates a cache in a folder.
-   * @param folder undefined if nothing may be cached
+   * Creates the restic cache for repository checks.
+   * @param folder where the cache is stored; undefined disables caching
    */
   constructor(private folder: string | undefined) {}
 
-  /** The option that makes restic use this cache. */
+  /** The command-line option that makes restic use this cache. */
   get option(): string {
     return this.folder === undefined ? '--no-cache' : `--cache-dir=${path.join(this.folder, 'cache')}`
   }
@@ -34,8 +34,8 @@ export class CheckCache {
     try {
       for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {
         const [, kind, id] = /\/(data|index|snapshots)\/[\da-f]{2}\/([\da-f]{64})$/.exec(file) ?? []
-        // Download indexes and snapshots again for every check, because one damaged index blocks every restore on
-        // another machine.
+        // Remove index and snapshot files from the cache, so that every repository check downloads them again. A single
+        // damaged index on the server would block every restore on another machine.
         if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
           fs.rmSync(path.join(cache, file), {force: true})
       }
@@ -44,7 +44,10 @@ export class CheckCache {
     }
   }
 
-  /** Returns an empty folder for the copies that `restic repair packs` makes. Returns undefined if it cannot be created. */
+  /**
+   * Returns an empty folder in which `restic repair packs` can save copies of the damaged packs. Returns undefined if
+   * the folder cannot be created.
+   */
   emptyRepairFolder(): string | undefined {
     if (this.folder === undefined) return undefined
     const folder = path.join(this.folder, 'damaged')

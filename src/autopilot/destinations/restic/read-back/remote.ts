@@ -20,8 +20,8 @@ const PARTIAL_PACKS = 4
  */
 const MAX_SALVAGED_PACKS = 20
 /**
- * Matches the packs that `check --verbose` reports as not indexed. Backups never use them, and the next prune deletes
- * them.
+ * Matches the output of `restic check --verbose` for a pack file that is in no index. Backups never use such packs, and
+ * the next prune deletes them.
  */
 const ORPHAN = /^pack ([\da-f]{8})[\da-f]*: not referenced in any index/gm
 
@@ -57,8 +57,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 
     if (found.errors !== '' || found.damaged.length > 0) {
       if (!(await repair(checked, found))) return ok()
-      // Check again after the repair. If the index was damaged, also read the data now, because restic skipped it the
-      // first time.
+      // Check the repository again after the repair. If its index was damaged, also verify the data now, because restic
+      // skipped that in the first check.
       found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
       if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
     }
@@ -96,8 +96,8 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
       memory.recordDamagedPacks(cause, [...known, ...damaged.map((id) => ({id}))])
     }
 
-    // Check the repository again if someone has deleted packs since today's check, because the new backup may refer to
-    // them.
+    // If pack files have disappeared since today's check of the repository, check it again, because the new backup may
+    // depend on them.
     const needsCheck = damaged.length > 0 || (isAnyGone && occasion !== 'pruned')
     return needsCheck ? checkRemote(checked, 'none') : ok()
   })
@@ -126,7 +126,7 @@ function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection)
     const known = memory.damagedPacks ?? []
     if (cause === undefined && known.length === 0) return ok({errors, damaged: [], hasNewDamage: false})
 
-    // Record the damage first, so that it is not forgotten if the connection fails now.
+    // Record the repository's damage before sending more requests, so that it is not forgotten if the connection fails.
     if (cause !== undefined && selection === 'all') memory.recordDamage(cause)
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))

@@ -31,7 +31,7 @@ export type Selection = 'all' | 'none' | Slice
 export const rotationSchema = z.object({
   /** The last day on which the budget for verifying data (`credit`) was increased, in days since 1970. */
   day: z.int(),
-  /** The number of the repository subset to verify next. */
+  /** The index of the subset of the repository's data to verify next. */
   index: z.int(),
   count: z.int(),
   /**
@@ -50,14 +50,16 @@ export function isSelected(selection: Selection, id: string): boolean {
 }
 
 /**
- * Adds the daily allowance to the budget for verifying a repository's data, once for each day since the last call.
+ * Tops up the budget that limits how much of a repository's data is verified. One daily allowance is added for each day
+ * since the last call.
  * @param share the fraction of the repository that may be verified per day
  * @param today in days since 1970
  */
 export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
-  // If the clock was set back, count that as one day, so that the daily verification continues.
+  // If the system clock was set back, assume that one day has passed, so that the daily verification of backups
+  // continues.
   const days = today < day ? 1 : Math.min(today - day, MAX_CATCH_UP_DAYS)
   const restarts = index === 0 || wanted > count * RESTART_FACTOR || count > wanted * RESTART_FACTOR
   const position = restarts ? {index: 0, count: wanted} : {index, count}

@@ -28,7 +28,7 @@ export function arrivedBy(
     return snapshotArrivals(folder.path).map((times) => snapshots.filter(({id}) => (times.get(id) ?? Infinity) <= time))
   const problem =
     fingerprints.length === 0
-      ? 'only the server knows which backups were uploaded before the break-in'
+      ? 'only the repository server knows which backups were uploaded before the break-in'
       : 'the snapshots do not match --fingerprint and --before, so they may have been tampered with'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
     hint: `Change the login on the repository server, and run this there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
@@ -51,8 +51,8 @@ export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSet
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // Upload times are unknown for a remote repository, so use the snapshots' own dates. That still reveals unusually
-      // many snapshots on one day, and dates in the future.
+      // A remote repository does not reveal when a snapshot was uploaded, so use the snapshot's own date. This still
+      // shows two signs of forgery: unusually many snapshots on one day, and dates in the future.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

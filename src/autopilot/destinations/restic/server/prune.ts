@@ -117,8 +117,8 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // Create this prune's undo folder before looking for those of other prunes, so that two prunes that start at the
-    // same time notice each other.
+    // Create the undo folder first, and only then check whether another prune has one. That way, two prunes that start
+    // at the same time detect each other.
     const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -158,16 +158,17 @@ function requireOwner(folder: string, created: string): Result<void, Failure> {
 }
 
 function checkFailure(failed: Failure, folder: string): Failure {
-  // Treat `unreachable` as damage too, because restic retries a missing file in the same way as an unreachable server.
+  // restic reports a missing repository file like an unreachable server. So an `unreachable` failure also counts as
+  // damage here.
   if (failed.kind !== 'task-failed' && failed.kind !== 'unreachable') return failed
   const message = `nothing was deleted, because ${folder} has damaged or forged data: ${failed.message}`
   return {kind: 'check-failed', message, hint: `For details, run: restic check --read-data. ${quarantineHint(folder)}`}
 }
 
 /**
- * Backdates the data and index files that were verified during a prune. A prune moves old data into new files, which
- * `repository quarantine` would otherwise remove as recent uploads. Backdating is safe even for files from an intruder,
- * because their contents were verified.
+ * Backdates the data and index files of a restic repository after a prune has verified them. A prune moves old data
+ * into new files, and `repository quarantine` would otherwise mistake those for recent uploads. This is safe even if an
+ * intruder uploaded a file, because its contents have been verified.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

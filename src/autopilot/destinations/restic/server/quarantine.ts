@@ -10,7 +10,7 @@ const NEEDED = ['snapshots', 'keys', 'index'] as const
 export interface Quarantine {
   /** The files that were uploaded after the break-in. */
   readonly late: readonly Arrival[]
-  /** The snapshots that remain after the suspect files are moved out, in the order in which they were uploaded. */
+  /** The restic snapshots that are left in the repository after the quarantine, in upload order. */
   readonly snapshots: readonly Arrival[]
   readonly fingerprint: string
 }
@@ -56,7 +56,8 @@ export function quarantine(folder: string, time: number): Result<Quarantine & {r
       return found.map((undo) => path.basename(undo.path))
     })
     const plan = yield* planQuarantine(folder, time)
-    // Move the snapshots first, so that an interruption leaves no snapshot without its data.
+    // Move the snapshot files out of the repository before the data files, so that an interruption leaves no snapshot
+    // without its data.
     const late = plan.late.toSorted((a, b) => b.kind.localeCompare(a.kind)).map((file) => file.path)
     if (late.length + interrupted.length === 0) return ok(plan)
     return inFolder('change', folder, () => {

@@ -2,7 +2,7 @@ import {groupBy} from '../../../../domain/group-by.js'
 import {DAY_MS} from '../../../../domain/time/duration.js'
 import {COMPLETE, hasTags, receiptOf, tagValue, UNFINISHED, type SnapshotRecord} from '../snapshots.js'
 
-/** 1970-01-05 was the first Monday. */
+/** The first Monday after the Unix epoch (1970-01-05), in days since 1970. Weeks are counted from this day. */
 const FIRST_MONDAY = 4
 
 export interface ArrivedSnapshot extends SnapshotRecord {
@@ -68,8 +68,8 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // If nothing was uploaded before a restore point, keep the snapshots of the first upload day instead. After a
-  // repository is moved to a new disk, all of its old snapshots appear to be uploaded on that day.
+  // If no snapshot is old enough for a retention date, keep those from the earliest upload day. This matters after a
+  // repository was moved to a new disk, because all old snapshots then seem to be uploaded on the day of the move.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
   // A snapshot's tags can list earlier backups that must be kept. Trust these tags without a signature check, because a

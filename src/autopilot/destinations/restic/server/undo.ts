@@ -9,8 +9,8 @@ import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
 /**
- * Matches the names of the folders that hold the hard links for undoing a prune. The pattern is strict, because an
- * intruder could create a folder whose name is invalid UTF-8, which cannot be opened.
+ * Matches the name of an undo folder, which keeps hard links to a restic repository's files during a prune. The pattern
+ * is strict, because an intruder could create a folder with an invalid UTF-8 name, which could not be opened.
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
@@ -47,9 +47,9 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a prune by moving the deleted files back from the undo folder. If a file exists in both places, the older
- * version wins. This stops an intruder from replacing files through a fake undo folder.
- * @param until skips files uploaded after this time, in ms since 1970
+ * Undoes a prune by moving the deleted files from the undo folder back into the restic repository. If a file exists in
+ * both places, the older version is kept, so that an intruder cannot replace files by planting a fake undo folder.
+ * @param until files uploaded after this time are skipped, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {
   for (const name of linksIn(undo)) {

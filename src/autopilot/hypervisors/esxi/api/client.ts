@@ -38,7 +38,7 @@ export class Esxi {
     return this.session.host.name
   }
 
-  /** Returns a client for cleaning up, which keeps working after Ctrl-C. */
+  /** Returns an ESXi client whose requests still run after Ctrl-C, for use in cleanup. */
   uninterrupted(): Esxi {
     return new Esxi(this.session, undefined)
   }
@@ -47,12 +47,17 @@ export class Esxi {
     return this.session.authenticated(this.signal, ({content}) => {
       const ref = content.find(name)?.ref
       return new ResultAsync(
-        Promise.resolve(ref ? ok(ref) : fail('not-supported', `${this.name} has no ${name} in its API`)),
+        Promise.resolve(
+          ref ? ok(ref) : fail('not-supported', `the API of the ESXi host ${this.name} does not provide ${name}`),
+        ),
       )
     })
   }
 
-  /** Calls a method that changes something, and returns its value. Fails with `outcome-unknown` if the answer is lost. */
+  /**
+   * Calls an ESXi API method that changes something on the host, and returns its result. Fails with `outcome-unknown`
+   * if the response is lost.
+   */
   call(call: SoapCall): Async<XmlNode | undefined> {
     const {session, signal} = this
     return session.authenticated(signal, ({cookie}) =>
@@ -85,9 +90,9 @@ export class Esxi {
       )
   }
 
-  /** Waits until a task has ended in any way, and returns its `TaskInfo`. */
+  /** Waits until an ESXi task has succeeded or failed, and returns its `TaskInfo` object. */
   awaitTask(task: Ref, action: string): Async<XmlNode> {
-    return this.waitFor(TASK_MS, `${this.name} has not finished the task to ${action}`, () =>
+    return this.waitFor(TASK_MS, `${this.name} is still working on the request to ${action}`, () =>
       this.properties(task, ['info']).map((values) => {
         const info = values.get('info')
         return ['error', 'success'].includes(info?.textAt('state') ?? '') ? info : undefined
@@ -96,8 +101,8 @@ export class Esxi {
   }
 
   /**
-   * Polls `read` until it returns a value, and tolerates short outages of the host. After `limitMs`, fails with
-   * `timeout`.
+   * Polls an ESXi host by calling `read` until it returns a value. Tolerates short outages of the host. Fails with
+   * `timeout` after `limitMs`.
    * @param late the error message for that timeout
    */
   waitFor<T>(limitMs: number, late: string, read: () => Async<T | undefined>): Async<T> {

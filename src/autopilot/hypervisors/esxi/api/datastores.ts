@@ -4,7 +4,7 @@ import type {Async} from '../../../catalog/payload.js'
 import {DATACENTER, type Esxi} from './client.js'
 import {isFault, type Ref} from './soap.js'
 
-/** A file or folder, which the API writes as `[datastore1] web/web.vmx`. */
+/** The path of a file or folder on an ESXi datastore. The API writes it as `[datastore1] web/web.vmx`. */
 export interface DatastorePath {
   readonly datastore: string
   readonly path: string
@@ -16,8 +16,8 @@ export interface Datastore {
   readonly freeBytes: number
   readonly isAccessible: boolean
   /**
-   * The folders under which the host mounts the datastore, without a trailing slash: by its UUID first, then by its
-   * name.
+   * The two paths at which the ESXi host mounts the datastore: first the one with its UUID, then the one with its name.
+   * Neither has a trailing slash.
    */
   readonly mounts: readonly string[]
 }

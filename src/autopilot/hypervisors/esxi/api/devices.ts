@@ -54,12 +54,12 @@ function diskOf(disk: XmlNode, devices: readonly XmlNode[]): VirtualDisk {
       slot,
       file,
       leftOut: {
-        reason: 'it is a raw device mapping (a physical disk)',
+        reason: 'the disk is a raw device mapping (a physical disk)',
         remedy: 'back up its files from inside the guest',
       },
     }
   if (disk.textAt('backing.diskMode')?.startsWith('independent') !== true) return {slot, file}
-  const reason = 'it is an independent disk, which snapshots do not freeze'
+  const reason = 'this is an independent disk, which ESXi snapshots do not include'
   return {slot, file, leftOut: {reason, remedy: 'change its disk mode to Dependent in the ESXi Host Client'}}
 }
 

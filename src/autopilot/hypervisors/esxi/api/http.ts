@@ -78,7 +78,10 @@ export function readBody(
   )
 }
 
-/** Returns the failure for a connection that broke when the ESXi host may already have received the request. */
+/**
+ * Returns the error for a broken connection to an ESXi host. The error records that the host may already have received
+ * the request.
+ */
 export function brokenConnection({address}: Server, error: unknown, signal: AbortSignal | undefined): Failure {
   const details = {isSent: true}
   if (signal?.aborted === true) return failure('interrupted', 'interrupted', {details})
@@ -111,7 +114,9 @@ function connect(server: Server, trust: Trust, signal: AbortSignal | undefined):
   })
 }
 
-/** Writes the body, but stops early if the host answers or disconnects first. */
+/**
+ * Sends the body of an HTTP request. Stops early if the ESXi host responds or disconnects before the body is complete.
+ */
 async function transmit(request: ClientRequest, body: HttpRequest['body']): Promise<IncomingMessage> {
   const state = {isSettled: false, wake: (): void => {}}
   const response = new Promise<IncomingMessage>((resolve, reject) => {

@@ -41,8 +41,8 @@ export interface SoapCall {
 /** The API session with one ESXi host. Concurrent operations share it, and the last one to finish logs out. */
 export class Session {
   /**
-   * Limits concurrency to two calls and two transfers. Four requests at once is also the limit of Proxmox VE's ESXi
-   * importer.
+   * Allows at most two API calls and two transfers at a time on the ESXi host. Proxmox VE's ESXi importer has the same
+   * total limit of four requests.
    */
   readonly #limit = new NodeLimit(2)
   #users = 0
@@ -54,7 +54,7 @@ export class Session {
     readonly clock: Clock,
   ) {}
 
-  /** Keeps the session logged in while `work` runs. */
+  /** Keeps the ESXi API session logged in while `work` runs. */
   hold<T>(work: () => Async<T>): Async<T> {
     this.#users++
     return withCleanup(work(), async () => {
@@ -62,7 +62,7 @@ export class Session {
     })
   }
 
-  /** Runs a backup or a restore once the host has capacity for it. */
+  /** Runs a backup or a restore, but first waits if the ESXi host already has the maximum number of transfers. */
   transfer<T>(work: () => Async<T>): Async<T> {
     return new ResultAsync(this.#limit.run('transfers', work))
   }
@@ -80,7 +80,10 @@ export class Session {
     })
   }
 
-  /** Sends a request, and retries it after HTTP 503, which means that the host has not acted on it. */
+  /**
+   * Sends a request to the ESXi host. Retries after HTTP 503, which means that the host was busy and did not process
+   * the request.
+   */
   request(request: HttpRequest, signal: AbortSignal | undefined): Async<IncomingMessage> {
     const {clock, host} = this
     const pauses = typeof request.body === 'object' ? [] : BUSY_PAUSES_MS
@@ -96,7 +99,7 @@ export class Session {
     })
   }
 
-  /** Calls a method, and returns its response element together with the session cookie. */
+  /** Calls a SOAP method on the ESXi host, and returns the XML response together with the session cookie. */
   soap(
     {action, method, parameters = {}, target}: SoapCall,
     cookie: string,

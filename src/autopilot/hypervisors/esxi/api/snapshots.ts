@@ -75,7 +75,7 @@ export function removeSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Asy
     yield* esxi.task({action, method: 'RemoveSnapshot_Task', target: ref, parameters})
     const left = yield* listSnapshots(esxi, vm)
     if (left.every((snapshot) => snapshot.ref.id !== ref.id)) return ok()
-    return fail('task-failed', `cannot ${action}: ${esxi.name} reports success, but still lists it`)
+    return fail('task-failed', `cannot ${action}: ${esxi.name} reports success, but still lists the snapshot`)
   })
 }
 

@@ -42,14 +42,14 @@ export class XmlNode {
     return new Ref(this.element.getAttribute('type') ?? '', this.text)
   }
 
-  /** Returns the child elements, or those with this name. */
+  /** Returns the child elements of this XML node, optionally only those with the given name. */
   all(name?: string): XmlNode[] {
     const elements = [...this.element.childNodes].filter((node) => node.nodeType === node.ELEMENT_NODE)
     const nodes = elements.map((element) => new XmlNode(element as Element))
     return name === undefined ? nodes : nodes.filter((node) => node.name === name)
   }
 
-  /** Returns the first descendant at a path such as `backing.fileName`. */
+  /** Returns the first XML element at a dotted path such as `backing.fileName`. */
   find(path: string): XmlNode | undefined {
     return path.split('.').reduce<XmlNode | undefined>((node, name) => node?.all(name)[0], this)
   }

@@ -8,7 +8,10 @@ export class ThrownFailure extends Error {
   }
 }
 
-/** Unwraps a result inside a byte stream. Throws `ThrownFailure`. */
+/**
+ * Returns the value of a `Result`, or throws its failure as a `ThrownFailure`. For use in byte streams, which can
+ * report errors only by throwing.
+ */
 export async function orThrow<T>(pending: PromiseLike<Result<T, Failure>>): Promise<T> {
   const result = await pending
   if (result.isErr()) throw new ThrownFailure(result.error)

@@ -11,7 +11,7 @@ const POWER_MS = 600_000
 export interface Vm {
   readonly ref: Ref
   readonly name: string
-  /** BIOS UUID in lower case. */
+  /** The VM's BIOS UUID, in lower case. */
   readonly uuid: string
   readonly vmx: DatastorePath
   /** The power state: `poweredOn`, `poweredOff` or `suspended`. */
@@ -162,7 +162,7 @@ export function vmAt({vms}: Inventory, vmx: DatastorePath): Vm | undefined {
   return vms.find((vm) => formatPath(vm.vmx) === formatPath(vmx))
 }
 
-/** Adds a `.vmx` file to the inventory. Fails if the host then reports the VM as invalid. */
+/** Registers a VM on the ESXi host from its `.vmx` file. Fails if the host then reports the VM as invalid. */
 export function register(esxi: Esxi, vmx: DatastorePath, name: string): Async<Vm> {
   const escaped = name.replaceAll(/[%/\\]/g, (character) => encodeURIComponent(character).toLowerCase())
   const parameters = {path: formatPath(vmx), name: escaped, asTemplate: false, pool: ROOT_POOL}

@@ -18,7 +18,7 @@ import {removeOwnSnapshots, takeSnapshot} from './own-snapshots.js'
 import {PendingStart} from './pending-start.js'
 import {archiveStream, readConfiguration, readDisks} from './read-vm.js'
 
-const NEEDS_KEYS = 'it is encrypted or has a virtual TPM, and the encryption keys are not in its files'
+const NEEDS_KEYS = 'the VM is encrypted or has a virtual TPM, and its files do not include the encryption keys'
 export const PASSTHROUGH_HINT = 'Set backup_mode: shutdown'
 const THAW_MS = 120_000
 const THAW_PAUSE_MS = 5000

@@ -11,7 +11,7 @@ import {parseDescriptor, type Descriptor} from '../format/descriptor.js'
 const MAX_DESCRIPTOR_BYTES = 2 ** 16
 
 export interface HostLayer extends Layer {
-  /** The data file on the host. */
+  /** The path of the virtual disk's data file on the ESXi host. */
   readonly source: DatastorePath
 }
 
@@ -57,6 +57,6 @@ export function readChain(
       file = resolvePath(parentFile, file, datastores)
     }
 
-    return refuse('not-supported', 'its snapshot chain does not end in a base disk on a datastore')
+    return refuse('not-supported', "the disk's snapshot chain has no base disk on a datastore")
   })
 }

@@ -54,8 +54,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Also remove leftover snapshots of finished runs whose name has a different owner ID. That ID changes when a service
-  // is renamed, or when the autopilot moves to a new container.
+  // Also remove snapshots that this installation's finished runs left behind, whatever owner ID is in their names. The
+  // owner ID changes when a service is renamed, or when the autopilot moves to a new container.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []
@@ -65,7 +65,7 @@ export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<
       if (owner === ownerOf(context) || isFinishedRun(run)) yield* removeSnapshot(esxi, vm, snapshot)
       else
         warnings.push(
-          `${vm.name} has the snapshot ${snapshot.name} of another backup run. If that run has ended, delete the snapshot`,
+          `${vm.name} has the snapshot ${snapshot.name}, which another backup run created. If that run has ended, delete the snapshot`,
         )
     }
 

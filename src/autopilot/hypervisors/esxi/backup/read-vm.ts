@@ -62,14 +62,14 @@ export function readDisks(
 }
 
 /**
- * Returns the archive of a VM, which is downloaded while it is read.
- * @param verify runs after the last download. If it fails, the stream fails, and the destination discards it.
+ * Returns a stream with the tar archive of an ESXi VM. The VM's files are downloaded as the stream is read.
+ * @param verify runs after the last download. If it fails, the stream fails, and the destination discards the backup.
  */
 export function archiveStream(esxi: Esxi, saved: SavedVm<HostLayer>, verify: () => Async<unknown>): Stream {
   const tops = new Map(saved.disks.map(({layers, slot}) => [slot, layers.at(-1)!.name]))
   async function* archive(): Chunks {
-    // Measure progress in downloaded bytes. Thin disks arrive at their full size, so the stored bytes would not predict
-    // the remaining time.
+    // Measure progress in downloaded bytes rather than stored bytes. ESXi sends thin disks at their full size, so only
+    // the downloaded bytes predict the remaining time.
     const meter = startMeter({totalBytes: dataBytes(saved.disks)})
     let bytes = 0
     async function* read({sizeBytes, source}: HostLayer): Chunks {
@@ -92,7 +92,8 @@ export function archiveStream(esxi: Esxi, saved: SavedVm<HostLayer>, verify: () 
     format: 'tar',
     isOpaque: true,
     read(sink) {
-      // Remember the original failure, because the sink may wrap it or report a follow-up error instead.
+      // Remember the original error from reading the VM, because the code that consumes the stream may wrap it or
+      // report a different one.
       let thrown: ThrownFailure | undefined
       async function* watched(): Chunks {
         try {

@@ -41,10 +41,10 @@ const manifestSchema = z.object({
 type Manifest = z.infer<typeof manifestSchema>
 
 export interface Layer {
-  /** File name of the descriptor. */
+  /** File name of the virtual disk's VMDK descriptor. */
   readonly name: string
   readonly descriptor: Descriptor
-  /** Size of the data file. */
+  /** Size of the virtual disk's data file. */
   readonly sizeBytes: number
 }
 

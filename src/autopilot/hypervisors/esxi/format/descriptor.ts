@@ -15,11 +15,11 @@ const DISK_DATABASE =
   /^ddb\.(?:adapterType|geometry\.\w+|grain|(?:logical|physical)SectorSize|longContentID|thinProvisioned|tools\w+|uuid|virtualHWVersion)$/
 const SECTOR_BYTES = 512
 
-/** One layer of a disk: the base, or the changes since a snapshot. */
+/** Describes one layer of a VMDK disk: either the base image, or the changes made since a snapshot. */
 export interface Descriptor {
   readonly type: keyof typeof LAYER_TYPES
   readonly capacityBytes: number
-  /** The content ID, which ESXi changes at the first write after it has opened the layer. */
+  /** The content ID (CID) of a VMDK file. ESXi changes it when it first writes to the file after opening it. */
   readonly cid: string
   readonly parentCid: string
   readonly dataFile: string

@@ -32,7 +32,12 @@ export interface Identity {
   readonly name: string
   /** The UUID of the restored VM. Default: the UUID in the backup. */
   readonly uuid?: string | undefined
-  /** `original` keeps the MAC addresses, `disconnected` gets new ones and starts without a link, and `none` has no NICs. */
+  /**
+   * How the restored VM's network cards are set up:
+   * - `original`: they keep their MAC addresses.
+   * - `disconnected`: they get new MAC addresses and start disconnected.
+   * - `none`: they are removed.
+   */
   readonly network: 'disconnected' | 'none' | 'original'
 }
 
@@ -116,7 +121,7 @@ function addEmptyDrive(vmx: Vmx, slot: string): void {
 
 function withNetwork(source: Vmx, network: Identity['network']): Vmx {
   if (network === 'original') return source
-  // The host assigns a new instance UUID to a VM that has none.
+  // Remove the original's instance UUID, so that ESXi assigns a new one to the restored VM.
   const clone = source.filter((key) => key !== 'vc.uuid')
   if (network === 'none') return clone.filter((key) => !key.startsWith('ethernet'))
   const vmx = clone.filter(

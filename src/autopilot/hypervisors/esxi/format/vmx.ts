@@ -16,7 +16,10 @@ export class Vmx {
     return vmx
   }
 
-  /** Returns a setting as a string with one character per byte. See `toBytes` and `toText`. */
+  /**
+   * Returns the value of a `.vmx` setting, as a string with one character per byte. See `toBytes` and `toText` for
+   * conversions.
+   */
   get(key: string): string | undefined {
     return this.#entries.get(key.toLowerCase())?.[1]
   }
@@ -29,7 +32,10 @@ export class Vmx {
     return [...this.#entries.values()]
   }
 
-  /** Returns a copy with the settings that pass a test. The test receives keys in lower case. */
+  /**
+   * Returns a copy of the `.vmx` file with only the settings for which `test` returns true. The keys are passed to
+   * `test` in lower case.
+   */
   filter(test: (key: string, value: string) => boolean): Vmx {
     const copy = new Vmx()
     for (const [key, value] of this.entries()) if (test(key.toLowerCase(), value)) copy.set(key, value)
@@ -56,7 +62,7 @@ export class Vmx {
   }
 }
 
-/** The position of a disk or drive on its controller. */
+/** Matches the slot of a VM's disk or drive, such as `scsi0:1`. */
 export const SLOT = /^(?:ide|nvme|sata|scsi)\d{1,2}:\d{1,3}$/
 
 function unescape(value: string): string {

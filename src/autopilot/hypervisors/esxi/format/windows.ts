@@ -70,8 +70,8 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
   // If a sparse file ends with a hole, add an empty last extent. GNU tar needs it to get the file size right.
   yield encodeHeader({...fileEntry(name, window.length), extents: [...extents, [window.length, 0]]})
   for (const [start, length] of extents) {
-    // Yield copies, because the buffer is reused for the next piece of the file while the consumer may still be
-    // reading.
+    // Yield copies of the data, because the buffer is overwritten with the next part of the file while the consumer may
+    // still be reading.
     for (let offset = start; offset < start + length; offset += PIECE_BYTES)
       yield Buffer.from(window.subarray(offset, Math.min(offset + PIECE_BYTES, start + length)))
   }

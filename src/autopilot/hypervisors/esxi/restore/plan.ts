@@ -95,7 +95,7 @@ export function planRestore(context: Context, request: RestoreRequest): Async<Re
       `would unregister ${name}, and keep its files and snapshots in ${formatPath(folderOf(original.vmx))}`,
       `would register the restored VM as ${name}${original.isRunning ? ', and start it' : ''}`,
     ]
-    const warnings = ['ESXi forgets the autostart setting and the permissions of a VM that is registered again']
+    const warnings = ['the VM loses its autostart setting and its ESXi permissions, because it is registered again']
     const confirmation = {question: `Replace the VM ${name} on ${esxi.name}?`, name}
     return ok({preview: described, text: steps.join('\n'), warnings, confirmation})
   })

@@ -156,8 +156,8 @@ function asComplete(failed: Failure): RestoreFailure {
 }
 
 /**
- * Adds a note to a restore failure that an earlier attempt unregistered the original VM. The user has to register it
- * again, because the path of its `.vmx` file is no longer known.
+ * Extends a restore's error message to say that an earlier attempt unregistered the original VM. The user has to
+ * register that VM again, because the path of its `.vmx` file is no longer known.
  */
 function withoutOriginal(failed: Failure): RestoreFailure {
   const message = `${failed.message}. The original VM is no longer registered, but its files are unchanged`

@@ -31,7 +31,10 @@ const CHAINS = 'upload'
 
 export interface UploadRequest {
   readonly data: BackupData
-  /** Name of the new folder, which is created at the top of each datastore that receives a file. */
+  /**
+   * Name of the folder for the restored VM's files. It is created at the top level of each ESXi datastore that receives
+   * a file.
+   */
   readonly folder: string
   /** Returns the `.vmx` file for the restored VM. @param disks file names by slot */
   configure(saved: SavedVm, disks: ReadonlyMap<string, string>, datastores: readonly Datastore[]): RestoredVmx
@@ -90,7 +93,7 @@ function withLeftover(failed: Failure, folder: string): Failure {
   return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
 }
 
-/** Deletes the folder of an upload from all datastores. Fails like `Esxi.task`. */
+/** Deletes the folder with a VM's uploaded files from all ESXi datastores. Fails like `Esxi.task`. */
 export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
   return safeTry(async function* () {
     for (const found of yield* findInDatastoreRoots(esxi, folder))
@@ -150,8 +153,8 @@ function uploadChains(
     })
 
   return retried(esxi, () => {
-    // The display shows the progress meter that was started first. Start this one early, so that it shows the upload to
-    // the ESXi host rather than the reading of the backup.
+    // Only the oldest progress meter is displayed. Start the meter for the upload to the ESXi host first, so that it is
+    // shown instead of the meter for reading the backup.
     const meter = startMeter()
     const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
     return withCleanup(read, async () => meter.end())

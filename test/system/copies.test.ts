@@ -586,7 +586,7 @@ describe('copies', () => {
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'vault'}, services}))
     expect((await run('autopilot', 'backup', 'run')).exitCode).to.equal(0)
     const isSafe = async () => (await run('autopilot', 'status', '--lost', 'home')).exitCode === 0
-    const isReminded = async () => (await run('autopilot', 'status')).stderr.includes('key of vault may be only on')
+    const isReminded = async () => (await run('autopilot', 'status')).stderr.includes('key of vault may exist only on')
     expect([await isSafe(), await isReminded()]).to.deep.equal([false, true])
     const {files} = (await run('autopilot', 'recovery-kit', '--yes', '--json')).json()
     expect([await isSafe(), await isReminded()]).to.deep.equal([true, false])

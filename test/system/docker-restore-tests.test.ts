@@ -126,7 +126,7 @@ describeAsRoot('Docker services', () => {
     docker.run('docker', 'rm', '--force', 'notes')
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, 'box', `[ -f /data/other ] || exit 1; ${STAY}`)
     await succeeded(lab.backUp())
-    expect(await restoreTest()).to.match(/^check: notes has (?:ended|exited) with exit code 1/)
+    expect(await restoreTest()).to.match(/^check: notes exited with code 1/)
   })
 
   it('a finished one-shot container is not down, but a stopped server is', async () => {
@@ -136,7 +136,7 @@ describeAsRoot('Docker services', () => {
     const check = {type: 'compose', path: lab.source, timeoutMs: 300_000}
     expect(await probe(check, programs)).to.equal(undefined)
     docker.run('docker', 'stop', 'db')
-    expect(await probe(check, programs)).to.match(/^db has (?:ended|exited)/)
+    expect(await probe(check, programs)).to.match(/^db exited/)
   })
 
   it('containers and volumes with data that no service covers are listed with their config lines', async () => {

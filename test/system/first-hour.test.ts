@@ -1,6 +1,4 @@
-import axe, {type AxeResults} from 'axe-core'
 import {expect} from 'chai'
-import {spawnSync} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import type {AddressInfo} from 'node:net'
@@ -8,11 +6,12 @@ import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {setTimeout as sleep} from 'node:timers/promises'
-import {chromium, type Browser, type Page, type ViewportSize} from 'playwright-core'
+import type {Browser, Page, ViewportSize} from 'playwright-core'
 import {SMTPServer} from 'smtp-server'
 
 import {demo} from '../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../src/simulator/fixtures/fixture.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/browser.js'
 import {startCluster} from '../helpers/cluster.js'
 import {HOMELAB, NOON} from '../helpers/program.js'
 import {PtySession} from '../helpers/pty.js'
@@ -38,9 +37,6 @@ function houseWith(count: number): Fixture {
   return {...demo, pools: [], guests: [shop, ...others]}
 }
 
-const PHONE = {width: 390, height: 844}
-const DESKTOP = {width: 1280, height: 860}
-
 /** A first-time user, who only uses the commands, links and buttons shown on screen. */
 describe('the first hour', () => {
   let browser: Browser
@@ -48,8 +44,7 @@ describe('the first hour', () => {
   const messages = new Map<string, string>()
 
   before(async () => {
-    const executablePath = spawnSync('sh', ['-c', 'command -v chromium'], {encoding: 'utf8'}).stdout.trim()
-    browser = await chromium.launch({executablePath, chromiumSandbox: false})
+    browser = await launchChromium()
     mail = new SMTPServer({
       disableReverseLookup: true,
       authOptional: true,
@@ -70,27 +65,6 @@ describe('the first hour', () => {
     await browser?.close()
     await new Promise<void>((resolve) => mail.close(() => resolve()))
   })
-
-  /** Checks a page at desktop and phone sizes, in light and dark mode. */
-  async function look(page: Page): Promise<void> {
-    // A click returns when the next page begins to arrive, which may be before its styles.
-    await page.waitForLoadState()
-    await page.waitForSelector('[data-busy]', {state: 'detached'})
-    const usual = page.viewportSize()!
-    await page.evaluate(axe.source)
-    for (const colorScheme of ['light', 'dark'] as const) {
-      await page.emulateMedia({colorScheme})
-      for (const size of [PHONE, DESKTOP]) {
-        await page.setViewportSize(size)
-        expect(await page.evaluate('document.documentElement.scrollWidth'), page.url()).to.equal(size.width)
-      }
-
-      const {violations} = (await page.evaluate('axe.run()')) as AxeResults
-      expect(violations.map(({help, nodes}) => [help, nodes[0]?.html])).to.deep.equal([])
-    }
-
-    await page.setViewportSize(usual)
-  }
 
   /** Answers the questions of `init`, and returns the address that logs in to the dashboard. */
   async function setUp(terminal: PtySession, address: string): Promise<string> {
@@ -122,14 +96,14 @@ describe('the first hour', () => {
 
   async function restorePicture(page: Page): Promise<void> {
     await page.click('a:text-is("photos")')
-    await look(page)
+    await expectUsable(page)
     await page.click('a:text-is("Back up")')
-    await look(page)
+    await expectUsable(page)
     await page.click('button:text("Back up")')
     await page.waitForSelector('[role=status] >> text=1 ok')
     await page.click('a:text-is("photos")')
     await page.click('a:text-is("Files")')
-    await look(page)
+    await expectUsable(page)
     await page.click('a:text("trip")')
     const download = page.waitForEvent('download')
     await page.click('a:text("Download")')
@@ -143,11 +117,11 @@ describe('the first hour', () => {
       ['Roll back', '1.0'],
     ] as const) {
       await page.click(`a:text-is("${action}")`)
-      await look(page)
+      await expectUsable(page)
       await page.click(`button:text-is("${action}")`)
       await page.waitForSelector('[role=status] >> text=1 ok')
       expect(version().trim()).to.equal(wanted)
-      await look(page)
+      await expectUsable(page)
       await page.click('a:text-is("dns")')
     }
   }
@@ -182,9 +156,9 @@ describe('the first hour', () => {
       fs.writeFileSync(file, edited)
       const page = await context.newPage()
       await page.goto(login)
-      await look(page)
+      await expectUsable(page)
       await restorePicture(page)
-      await page.click('a:text-is("Services")')
+      await page.click('a:text-is("Overview")')
       await updateAndRollBack(page, () => guests.version(SHOP))
       // It is sent after the run has ended.
       while (!messages.get(address)!.includes('dns: rolled back')) await sleep(50)

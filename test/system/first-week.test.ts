@@ -184,6 +184,7 @@ for (const viewport of [PHONE, DESKTOP]) {
       await page.getByLabel('login link').fill(loginLink)
       await page.getByRole('button', {name: 'Log in'}).click()
       await page.waitForURL('**/services/photos')
+      await expectUsable(page)
       return page
     }
 

@@ -25,9 +25,9 @@ export interface Restorer {
   readonly sandbox?: Sandbox
   /**
    * True if the guest exists on its hypervisor. Not implemented for file services, or for Proxmox guests, which are
-   * looked up by VMID instead.
+   * looked up by VMID instead. A libvirt VM must also still have the disk files that are in `backup`.
    */
-  guestExists?(): Async<boolean>
+  guestExists?(backup: Backup): Async<boolean>
 }
 
 export interface RestoreCapabilities {

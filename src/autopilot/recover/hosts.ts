@@ -30,9 +30,6 @@ const ENTRIES = `for folder; do
   done
 done`
 
-/** Shell script that prints each given path that does not exist. */
-const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
-
 /**
  * Folders that a restore never changes. They are ignored when checking whether a restore would overwrite existing data.
  */
@@ -109,15 +106,12 @@ function replacesGuest(
 }
 
 /**
- * True if a libvirt, ESXi or plugin guest still exists, so that a recovery does not have to restore it. The guest must
- * be defined on its host, and its backed-up paths must exist there. The contents of its disks are not checked. False if
- * the host cannot be queried.
+ * True if a libvirt, ESXi or plugin guest still exists, so that a recovery does not have to restore it. The contents of
+ * its disks are not checked. False if the host cannot be queried.
  */
 export async function hasIntactGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Promise<boolean> {
-  const exists = await autopilot.drivers.source(service).guestExists?.()
-  if (exists?.unwrapOr(false) !== true) return false
-  const missing = await query(MISSING, ['sh', ...writtenPaths(service, backup)], service.host, autopilot.programs)
-  return missing.isOk() && missing.value.length === 0
+  const exists = await autopilot.drivers.source(service).guestExists?.(backup)
+  return exists?.unwrapOr(false) === true
 }
 
 function parentsOf(path: string): string[] {

@@ -1,11 +1,14 @@
-import {ResultAsync} from 'neverthrow'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {Hypervisor} from '../../catalog/hypervisor.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Backup} from '../../catalog/selection.js'
 import {addressOf} from '../../programs/program.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {hostUpdater} from '../../updates/hosts.js'
 import {domainCapturer} from './capture.js'
-import {domainOf} from './virsh.js'
+import {definitionFile} from './definition.js'
+import {domainOf, type Domain} from './virsh.js'
 
 /**
  * Shell scripts that start and stop the domain $1. A shutdown may take five minutes. The request is repeated, because a
@@ -35,7 +38,7 @@ export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hy
   return {
     ...domainCapturer(service, autopilot),
     capabilities: {toFolder: true, asNewGuest: true, hasFiles: true},
-    guestExists: () => domain.exists(),
+    guestExists: (backup) => existsWithDisks(domain, backup),
     planRestore: (request) => restorer().andThen((loaded) => loaded.planRestore(request)),
     restore: (request, context) => restorer().andThen((loaded) => loaded.restore(request, context)),
     lastRestore: () => restorer().andThen((loaded) => loaded.lastRestore!()),
@@ -53,4 +56,16 @@ export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hy
         return hostUpdater(service, update, autopilot, autopilot.signal, snapshots)
       }),
   }
+}
+
+/** True if a libvirt VM is defined, and every file that its backup contains still exists on the host. */
+function existsWithDisks(domain: Domain, {components = []}: Backup): Async<boolean> {
+  return safeTry(async function* () {
+    // The copy of the VM's definition exists only while a backup runs.
+    const files = components.filter(
+      ({leftOut, name}) => leftOut === undefined && name.startsWith('/') && name !== definitionFile(domain.name),
+    )
+    for (const {name} of files) if ((yield* domain.host.firstExisting([name])) === undefined) return ok(false)
+    return domain.exists()
+  })
 }

@@ -74,7 +74,7 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
       time: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
       problem: locked
-        ? `the password of ${locked.destination} may exist only on this machine; to print it: homelab autopilot recovery-kit`
+        ? `the password of ${locked.destination} might exist only on this machine; to print it: homelab autopilot recovery-kit`
         : problemOf(isThere, best, replicas),
     }),
   }

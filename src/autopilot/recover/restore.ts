@@ -130,7 +130,7 @@ function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
     const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
     if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
-    const message = `an older backup of ${work.service.name} was restored later, and overwrote files that both services share`
+    const message = `restoring ${work.service.name} overwrote shared files of ${name} with older versions`
     return {subject: name, message, hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`}
   })
 }

@@ -13,12 +13,14 @@ export function serveHere(stateDir: string, name: string, request: InstanceReque
   return prepareInstance(stateDir, name, request).andThen((prepared): ResultAsync<Serving, Failure> => {
     if (prepared.kind === 'running') {
       return errAsync(
-        failure('conflict', `the simulator ${name} runs already`, {hint: `homelab simulator stop --name ${name}`}),
+        failure('conflict', `the simulator ${name} is already running`, {
+          hint: `homelab simulator stop --name ${name}`,
+        }),
       )
     }
 
     return ResultAsync.fromPromise(serveInstance(prepared.files, prepared.plan.options, pid), (error) =>
-      failure('unexpected', `the simulator ${name} does not start: ${(error as Error).message}`),
+      failure('unexpected', `cannot start the simulator ${name}: ${(error as Error).message}`),
     )
   })
 }

@@ -62,7 +62,10 @@ export type Prepared =
   | {readonly kind: 'ready'; readonly files: InstanceFiles; readonly plan: InstancePlan}
   | {readonly kind: 'running'; readonly record: InstanceRecord}
 
-/** Checks the existing state, and prepares the directory for a start. */
+/**
+ * Checks the existing state, and prepares the directory for a start. Fails with `usage` for an invalid name or fixture,
+ * and with `conflict` if the request does not match the saved or running simulator.
+ */
 export function prepareInstance(
   stateDir: string,
   name: string,
@@ -70,7 +73,7 @@ export function prepareInstance(
 ): ResultAsync<Prepared, Failure> {
   if (!NAME.test(name)) {
     return errAsync(
-      failure('usage', `"${name}" is no name for a simulator`, {hint: 'use letters, digits, dot, dash and underscore'}),
+      failure('usage', `invalid simulator name "${name}"`, {hint: 'use letters, digits, dot, dash and underscore'}),
     )
   }
 
@@ -87,7 +90,7 @@ export function prepareInstance(
     const resume = record !== undefined && files.hasState && (state === 'crashed' || request.fixture === undefined)
     if (resume && isAsked(request.offline))
       return errAsync(
-        failure('conflict', `the simulator ${name} goes on where it was`, {
+        failure('conflict', `the simulator ${name} resumes from its saved state`, {
           hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
         }),
       )
@@ -98,7 +101,7 @@ export function prepareInstance(
     }
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
       return errAsync(
-        failure('conflict', `the state of the simulator ${name} is that of a Proxmox VE ${record.pveVersion}`, {
+        failure('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {
           hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
         }),
       )
@@ -121,11 +124,11 @@ function otherThan(
 ): Failure | undefined {
   const {name} = record
   const refusal = (what: string, hint: string): Failure =>
-    failure('conflict', `the simulator ${name} runs already, ${what}`, {hint})
+    failure('conflict', `the simulator ${name} is already running, ${what}`, {hint})
   if (fixture !== undefined && fixture !== record.fixture)
     return refusal(`with fixture ${record.fixture}`, `homelab simulator reset --name ${name} --fixture ${fixture}`)
   const again = (flag: string): string =>
-    `To have another: homelab simulator stop --name ${name}, and start it again with ${flag}`
+    `To change that: homelab simulator stop --name ${name}, and start it again with ${flag}`
   if (pveVersion !== undefined && pveVersion !== record.pveVersion)
     return refusal(`as Proxmox VE ${record.pveVersion}`, again(`--pve-version ${pveVersion}`))
   if (speed !== undefined && speed !== record.speed)
@@ -137,7 +140,7 @@ const isAsked = (nodes: readonly string[] | undefined): nodes is readonly string
 const offlineCommand = (name: string, [node = 'NODE']: readonly string[]): string =>
   `homelab simulator fault add node-offline --name ${name} --node ${node}`
 
-/** Returns whether a simulator is running, and its address. */
+/** Returns whether a simulator is running, and its address. Never fails. */
 export function instanceStatus(stateDir: string, name: string): ResultAsync<InstanceStatus, Failure> {
   const record = new InstanceFiles(stateDir, name).read()
   if (!record) return okAsync({name, state: 'unknown'})
@@ -150,6 +153,7 @@ export function instanceStatus(stateDir: string, name: string): ResultAsync<Inst
 
 /**
  * Stops a simulator and its process. Its state is kept, unless `purge` is set.
+ * Fails with `unexpected` if the process does not end.
  * @returns false if it was not running
  */
 export function stopInstance(
@@ -167,19 +171,25 @@ export function stopInstance(
     }
 
     return ResultAsync.fromPromise(end(), (error) =>
-      failure('unexpected', `the simulator ${name} does not stop: ${(error as Error).message}`),
+      failure('unexpected', `cannot stop the simulator ${name}: ${(error as Error).message}`),
     )
   })
 }
 
-/** Resets a running simulator to a fixture. Address, certificate and process stay the same. */
+/**
+ * Resets a running simulator to a fixture. Address, certificate and process stay the same. Fails with `usage` for an
+ * invalid fixture, and otherwise like `commandInstance`.
+ */
 export function resetInstance(stateDir: string, name: string, fixture?: string): ResultAsync<InstanceRecord, Failure> {
   const checked = checkFixture(fixture)
   if (checked) return errAsync(checked)
   return commandInstance(stateDir, name, {action: 'reset', ...(fixture !== undefined && {fixture})})
 }
 
-/** Sends a command to a running simulator, and returns its updated record. */
+/**
+ * Sends a command to a running simulator, and returns its updated record. Fails with `not-found` if it is not running,
+ * with `timeout` if it does not respond, or with the failure that it reports.
+ */
 export function commandInstance(
   stateDir: string,
   name: string,
@@ -189,7 +199,7 @@ export function commandInstance(
 }
 
 /**
- * Adds, clears or lists the faults of a running simulator.
+ * Adds, clears or lists the faults of a running simulator. Fails like `commandInstance`.
  * @returns the affected faults
  */
 export function faultsOfInstance(
@@ -272,13 +282,16 @@ function spawnInstance(
   }
 
   return ResultAsync.fromPromise(start(), (error) =>
-    failure('unexpected', `the simulator ${files.name} does not start: ${(error as Error).message}`, {
+    failure('unexpected', `cannot start the simulator ${files.name}: ${(error as Error).message}`, {
       hint: `its log: ${files.log}`,
     }),
   )
 }
 
-/** Arguments for Node to run the background process: from the bundle, or from the sources with the same loader as this process. */
+/**
+ * Arguments for Node to run the background process: from the bundle, or from the sources with the same loader as this
+ * process.
+ */
 function entryArguments(): string[] {
   const candidates = ['../simulator/main.js', '../../simulator/main.js', '../main.js', '../main.ts']
   const entry = candidates.map((path) => fileURLToPath(new URL(path, import.meta.url))).find((path) => existsSync(path))

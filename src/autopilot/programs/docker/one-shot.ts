@@ -37,7 +37,7 @@ done`
 /**
  * Returns the IDs of containers that are finished one-shot jobs, as opposed to stopped servers. A job has exited by
  * itself with code 0 within an hour, and publishes no port. A container that runs the default command of an image with
- * an exposed port counts as a server.
+ * an exposed port counts as a server. Fails like `Programs.run`.
  */
 export function finishedJobs(
   containers: readonly Container[],

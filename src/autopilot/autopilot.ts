@@ -14,7 +14,8 @@ import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
 
 /**
- * Whether a command may create backup folders and the signing key: `create` may (for the first backup), `read` may not.
+ * Whether a command is allowed to create backup folders and the signing key. `create` allows it, for the first backup.
+ * `read` does not.
  */
 export type FolderUse = 'create' | 'read'
 

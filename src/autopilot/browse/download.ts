@@ -28,7 +28,7 @@ export interface Download {
 }
 
 /**
- * How many bytes at the end of a download are sent only after tar has succeeded. tar writes an end-of-archive marker
+ * How many bytes at the end of a download are withheld until tar has succeeded. tar writes an end-of-archive marker
  * even when it fails, so a failed download would otherwise look complete.
  * This number must be larger than the marker with its padding. It must not be a multiple of 512, so that a failed
  * download ends in the middle of a tar block.
@@ -78,8 +78,7 @@ function openDownload(file: string, programs: Programs): Download {
   const name = path.basename(file)
   const stats = fs.lstatSync(file)
   if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
-  // Send a symbolic link inside a tar archive instead of following it, because it could point to any file on this
-  // machine.
+  // Wrap a symbolic link in a tar archive. Following the link could expose any file on this machine.
   return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
 }
 

@@ -19,10 +19,10 @@ import {tarOf} from '../sources/unpack.js'
 const MAX_BYTES = 64 * 2 ** 20
 
 /**
- * Returns the newest export of the cluster's configuration made at or before `before`. If all exports are newer,
- * returns the oldest one. Searches all destinations.
+ * Returns the newest export of the cluster's configuration up to the given time, from any destination. If all exports
+ * are newer, returns the oldest one.
  * Fails with `not-found` if there is no export. If a destination could not be listed, returns that failure instead.
- * @param before ms since 1970
+ * @param before the time limit (inclusive), in ms since 1970
  */
 export function chooseExport(autopilot: Autopilot, service: ServiceSettings, before: number): Async<Backup> {
   const {settings, timing} = autopilot

@@ -7,8 +7,8 @@ import type {History} from './inspection.js'
 import type {Finding, Hold, Observation, Replica} from './records.js'
 
 /**
- * A scan is an attempt to list the backups of one service at one destination. This record has the result of the latest
- * scan, and what the latest successful one found. Times are in ms since 1970.
+ * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
+ * successful attempt. Times are in ms since 1970.
  */
 export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
   readonly at: number
@@ -61,7 +61,7 @@ export class Catalog {
   ) {}
 
   /**
-   * After a config file was moved or renamed, reassigns its records to the current config file. Skips services that
+   * Reassigns the backup records of a moved or renamed config file to the current config file. Skips services that
    * already have records under the current file.
    * @param exists tells whether a config file still exists
    */
@@ -70,8 +70,7 @@ export class Catalog {
     const owners = this.database.all(sql).map((row) => ({file: String(row['file']), service: String(row['service'])}))
     const owned = new Set(owners.flatMap(({file, service}) => (file === this.file ? service : [])))
     for (const {file, service} of owners) {
-      // Records migrated from an older version may have an empty config file path, if the run that made the backup was
-      // not recorded.
+      // The config file path can be empty in backup records that were migrated from an older homelab version.
       const isOrphan = file === '' || (!owned.has(service) && !exists(file))
       if (!isOrphan || !services.includes(service)) continue
       this.database.transaction(() => {
@@ -94,14 +93,14 @@ export class Catalog {
     const row = this.#scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
     const repeated = this.#repeatedScans.get(target.name)
-    // Use the buffered backup listing only if the database row is unchanged. Otherwise, another process has stored a
-    // newer listing.
+    // Use the backup listing in memory only if its database row is unchanged. A changed row means that another process
+    // has stored a newer listing.
     return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
   }
 
   /**
-   * Runs `work`, and reduces the database writes for the backup listings that it makes. A listing that has changed is
-   * saved immediately. Unchanged listings are saved together at the end.
+   * Runs `work`, and batches its database writes of backup listings. Changed listings are saved immediately. Unchanged
+   * listings are saved together at the end.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++

@@ -37,12 +37,12 @@ export interface Destination {
   /**
    * Opens a stored backup for a restore or a copy. The data is checked against its recorded size and checksum while it
    * is read.
-   * @param onDamage called when a read finds the backup damaged, before that read fails with `check-failed`
+   * @param onDamage called when damage is detected, before reading fails with `check-failed`
    */
   get(receipt: Receipt, onDamage: (damage: Damage) => void): Async<Payload>
   /**
-   * Checks that a backup can be copied from here in a form that the receiving destination accepts. Fails with
-   * `not-supported` otherwise. Absent if backups can always be read as a stream.
+   * Checks that this destination can supply a backup in a format that the receiving destination accepts, and fails with
+   * `not-supported` if it cannot. Absent if backups can always be read as a stream.
    * @param receipt the backup to copy; by default, the next one that will be stored here
    * @param batch see `ListOptions.batch`
    */
@@ -58,7 +58,7 @@ export interface Destination {
   verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult>
   /** Deletes backups. A backup that is already gone is not an error. */
   delete(receipts: readonly Receipt[]): Async<void>
-  /** Frees the space that belongs to no backup, such as the data of failed uploads. Works on a full disk. */
+  /** Frees the space used by leftover data, such as failed uploads. Works even on a full disk. */
   reclaim?(): Async<void>
   /** Protects a backup from the destination's own pruning, or removes that protection. */
   setProtected?(receipt: Receipt, isProtected: boolean): Async<void>
@@ -121,8 +121,9 @@ export interface ListOptions {
    */
   readonly known: readonly Receipt[]
   /**
-   * Whether to also list backups of earlier guests with the same name, and backups on other storages. This may be slow.
-   * Default: only if the service has no other backups. `never` turns that fallback off.
+   * Whether to also list backups of deleted guests with the same name, and backups on other storages. This can be slow.
+   * By default, they are listed only if the service has no backups of its own. The value `never` turns that default
+   * off.
    */
   readonly withOthers?: boolean | 'never'
   /**
@@ -172,8 +173,8 @@ export interface Listing {
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination deletes old backups by itself, so that missing backups are normal. May be left unset if no
-   * backup is missing.
+   * Set if the destination deletes old backups by itself, so that missing backups are normal. Drivers need to set this
+   * only when a backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
@@ -201,10 +202,7 @@ export interface Listed {
    * for example one disk mounted twice.
    */
   readonly objectId?: string
-  /**
-   * Known damage to this backup. It was either evident from listing the backup, or found by an earlier check of the
-   * repository.
-   */
+  /** Known damage to this backup, found while listing the destination or by an earlier repository check. */
   readonly damage?: Damage
   /**
    * Set if the backup needs no separate verification, because listing it has already checked all that can be checked.
@@ -223,9 +221,11 @@ export interface UploadOptions {
    * early, because it cannot add metadata later.
    */
   readonly summary?: Summary
-  /** The newest intact backup at this destination. An incremental backup must not be based on any other. */
+  /**
+   * The newest intact backup at this destination. Only this backup can be used as the base of an incremental backup.
+   */
   readonly parent?: Receipt
-  /** The damaged copy of this backup that the upload replaces at the destination. */
+  /** A damaged copy of this backup at the destination. The upload replaces it. */
   readonly replaces?: Receipt
   /** True if an earlier attempt to upload this backup was interrupted, so that some of its data may be reusable. */
   readonly isResumed: boolean
@@ -253,8 +253,8 @@ export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
   /**
-   * Lists the files in the new backup. Absent for guests, and optional for copies. The query may be ignored if the list
-   * is already in memory.
+   * Lists the files in the new backup. Absent for guests, and optional for copies. An implementation that already has
+   * the list in memory is allowed to ignore the query.
    */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
   /**

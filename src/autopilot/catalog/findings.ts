@@ -3,8 +3,8 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Finding, FindingDraft, FindingKind} from './records.js'
 
 /**
- * How long a backup is kept from deletion after a `notice` about possible data loss. If the severity is `problem`
- * instead, the backup is kept indefinitely.
+ * How long a backup is protected from deletion after possible data loss was reported with severity `notice`. With
+ * severity `problem`, the protection never expires.
  */
 const HOLD_MS = 90 * DAY_MS
 const REMINDER_MS = 7 * DAY_MS
@@ -13,13 +13,13 @@ const REMINDER_MS = 7 * DAY_MS
 export const ALL_SERVICES = ''
 
 /**
- * Selects the reported backup problems that one check is responsible for. The check may report or resolve only those
+ * Selects the backup problems that one check is responsible for. The check is allowed to report or resolve only those
  * problems.
  */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** The kinds of backup problems that the check may report or resolve. Default: all kinds. */
+  /** The kinds of backup problems that the check is allowed to report or resolve. Default: all kinds. */
   readonly kinds?: readonly FindingKind[]
 }
 
@@ -81,7 +81,10 @@ export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
   return kind !== 'backup-too-old' && kind !== 'not-immutable'
 }
 
-/** True for the notices that may mean lost data. They are as urgent as problems, although the backup itself succeeded. */
+/**
+ * True for the notices that might mean data loss, such as missing files. They are urgent even though the backup
+ * succeeded.
+ */
 export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
 }

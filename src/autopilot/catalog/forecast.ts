@@ -4,7 +4,7 @@ import type {Receipt} from './records.js'
 import type {SurveyedFile} from './source.js'
 
 /**
- * The interval between kept backups for each retention rule, in days. Used to compute how long a rule takes to reach
+ * The number of days between the backups that each retention rule keeps. Used to compute how long a rule takes to reach
  * its maximum number of backups.
  */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
@@ -19,7 +19,7 @@ const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
 const KEPT_DAYS = 365
 const MAX_BACKUPS = 5000
 
-/** Position of a backup in time, measured in intervals of the schedule since the first backup. */
+/** A backup's time, expressed as the number of schedule intervals since the first backup. */
 export type SchedulePosition = number
 
 /**
@@ -43,8 +43,8 @@ export interface KeepOptions {
 }
 
 /**
- * Predicts which backups will exist once the retention policy has reached its maximum number of backups. Returns their
- * times, in schedule intervals since the first backup.
+ * Predicts which backups will exist once there are as many as the retention policy allows. Returns their times, in
+ * schedule intervals since the first backup.
  */
 export function positionsAtFullRetention(
   times: readonly number[],
@@ -83,12 +83,12 @@ export function positionsAtFullRetention(
  */
 export type ChangeBasis = 'assumed' | 'backups' | 'times'
 
-/** The space that a service's backups need, and how much it changes from one backup to the next. */
+/** The size of a service's backups, and how much their data changes from one backup to the next. */
 export interface StorageNeed {
   /** Current size of the service's data. */
   readonly sizeBytes: number
   readonly changes: ChangeBasis
-  /** The time of the newest measured backup, in schedule intervals since the first backup. */
+  /** The time of the newest backup with a known size, in schedule intervals since the first backup. */
   readonly place: SchedulePosition
   readonly archiveBytes: number
   readonly archiveGrowth: number
@@ -145,7 +145,8 @@ export function estimateStorageNeed(
     chunkGrowth: growth * ratios.chunks,
   }
 
-  // The difference between two backups grows less than linearly with time, because some data changes again and again.
+  // Assume that the difference between two backups grows with the square root of the time between them, because the
+  // same data often changes repeatedly.
   const replacing = (bytes: number) => (distance: number) =>
     Math.min(sizeBytes, bytes * Math.sqrt(distance)) * ratios.chunks
   // Skip the oldest backup: it may be the initial one, in which all data was new.
@@ -196,8 +197,8 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Recently modified files hold both added and overwritten data. Subtract the repository's growth to get only the
-    // overwritten part.
+    // Recently modified files contain both new and overwritten data. Subtract the repository's growth from their size
+    // to get the overwritten part.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
@@ -213,7 +214,7 @@ export function replacedByShare(share: number, storedBytes: number): StorageNeed
 export interface StorageUse {
   /** Bytes needed for the existing backups, or for the first backup if there are none yet. */
   readonly nowBytes: number
-  /** Bytes needed once the number of backups has reached the maximum that retention keeps. */
+  /** Bytes needed once there are as many backups as the retention policy allows. */
   readonly fullBytes: number
 }
 

@@ -103,7 +103,7 @@ export interface Stream {
 /** A guest backup that the hypervisor writes directly to a storage, as vzdump does. */
 export interface NativeBackup {
   readonly hypervisor: string
-  /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */
+  /** The Proxmox volume ID of the backup. Absent if the backup has not been made yet. */
   readonly ref?: string
   /**
    * Verifies the backup's checksum, because the hypervisor does not. Returns a warning if this machine cannot read the

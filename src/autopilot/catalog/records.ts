@@ -7,7 +7,10 @@ import type {Component} from '../settings/component.js'
 export interface Label {
   /** ID of the run that made the backup. It identifies the backup across destinations. */
   readonly run: string
-  /** When the backup was made, in ms since 1970. A Proxmox storage uses the clock of its node instead. */
+  /**
+   * When the backup was made, in ms since 1970. For a backup on a Proxmox storage, the time comes from the node's
+   * clock.
+   */
   readonly time: number
   /** Path of the config file that the service belongs to. Absent for guests, and in backups made by old versions. */
   readonly configFile?: string
@@ -31,8 +34,8 @@ export interface Summary {
    */
   readonly findings?: readonly Finding[]
   /**
-   * The older backups that served as reference points when this backup was made. They are protected from deletion,
-   * because comparing with them reveals files that disappear gradually.
+   * The older backups that this backup was compared with, to detect files that disappear gradually. They are protected
+   * from deletion.
    */
   readonly baselines?: readonly Hold[]
 }
@@ -50,8 +53,8 @@ export interface Receipt extends Label, Summary {
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
   /**
-   * The backup's signature, recorded only if the destination chooses the backup's ID. It reveals whether a different
-   * backup has later been stored under the same ID.
+   * The backup's signature, used to detect that a different backup was later stored under the same ID. Recorded only
+   * for destinations that assign backup IDs themselves.
    */
   readonly signature?: string
   /**
@@ -105,7 +108,7 @@ export type Observation = {readonly at: number} & (
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
   /** The backup did not appear in the destination's listing. */
   | {readonly kind: 'missing'}
-  /** The latest listing of the destination succeeded, and showed no change to the backup. */
+  /** The destination's backups were listed successfully, and this backup was unchanged. */
   | {readonly kind: 'scanned'}
   /**
    * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
@@ -169,11 +172,14 @@ export type FindingKind = (typeof FINDING_KINDS)[number]
 export interface FindingDraft {
   readonly kind: FindingKind
   /**
-   * The disk, path, database or backup that the problem is about. Each of these can have only one open problem of each
-   * kind.
+   * The disk, path, database or backup that the problem is about. Only one problem of a given kind can be open per
+   * subject.
    */
   readonly subject: string
-  /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
+  /**
+   * Severity `problem` means that data is unprotected or might not be restorable. Severity `notice` leaves the
+   * service's status at ok.
+   */
   readonly severity: 'notice' | 'problem'
   /**
    * The message for the user, as one sentence without a final period. For example: `/srv/photos lost 120 of 400 files`.
@@ -196,8 +202,8 @@ export interface Finding extends FindingDraft {
   /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
   /**
-   * Some backups are protected from deletion because of this problem. This is when the user was reminded that their
-   * protection ends soon.
+   * When the user was reminded that the backups kept because of this problem will soon lose their protection from
+   * deletion.
    */
   readonly remindedAt?: number
   /**

@@ -33,7 +33,7 @@ export interface Restorer {
 export interface RestoreCapabilities {
   /** True if a backup can be restored to a folder on this machine. */
   readonly toFolder: boolean
-  /** True if a backup can be restored as a new guest next to the original, which is then the default way to restore. */
+  /** True if a backup can be restored as a new guest next to the original. If so, restores do this by default. */
   readonly asNewGuest: boolean
   /** True if the backups are tar archives, whose files can be listed and restored one by one. */
   readonly hasFiles: boolean
@@ -96,7 +96,7 @@ export interface BackupPart extends Subtree {
   readonly sizeBytes: number
 }
 
-/** A backup together with access to its data. */
+/** A backup and a function that opens its data. */
 export interface BackupData {
   readonly backup: Backup
   /**
@@ -211,8 +211,8 @@ export interface Sandbox {
   /** Lists the temporary guests left over from the selected restore test runs. */
   list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
   /**
-   * Checks that a restore test is possible, and collects facts about the original guest to compare the test guest with.
-   * The original may be stopped or deleted.
+   * Checks that a restore test is possible, and collects facts about the original guest for comparison with the test
+   * guest. Also works if the original is stopped or deleted.
    */
   prepare(): Async<OriginalGuestFacts>
   /**
@@ -236,8 +236,8 @@ export interface OriginalGuestFacts {
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
   /**
-   * Set if the Proxmox user may not run commands in the original guest. The restore test then cannot know which systemd
-   * units had already failed there.
+   * Set if the Proxmox user lacks permission to run commands in the original guest. The restore test then cannot know
+   * which systemd units had already failed there.
    */
   readonly isForbidden?: true
 }

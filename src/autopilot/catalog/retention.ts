@@ -7,7 +7,8 @@ export interface RetentionRules {
   readonly timeZone: string
   readonly holds: readonly Hold[]
   /**
-   * Backups dated after this time (ms since 1970) come from a wrong clock. Retention neither counts nor deletes them.
+   * A backup dated after this time (ms since 1970) was made while a clock was wrong. The retention policy neither
+   * counts nor deletes such backups.
    */
   readonly until: number
 }
@@ -39,8 +40,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Selects the backups that a destination must keep, so that one specific backup stays restorable. These are all copies
- * of that backup. If none of them is usable, the newest usable backup before it is added.
+ * Returns the backups to keep at a destination when one specific backup must not be deleted. These are all copies of
+ * that backup. If no copy is usable, the newest usable backup that precedes it is kept too.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

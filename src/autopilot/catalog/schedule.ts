@@ -7,16 +7,19 @@ type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 /** Time that a scheduled backup may take before it counts as missed. */
 export const GRACE_SECONDS = 6 * 3600
 /**
- * How far back to search for the last two due times of a schedule, in hours. Short spans are tried first, because
- * computing each due time is slow.
+ * The time spans, in hours, that are searched to find when a schedule was last due. Short spans are tried first,
+ * because evaluating a schedule is slow.
  */
 const SEARCH_HOURS = [2, 2 * 24, 8 * 24, 40 * 24, 400 * 24]
-/** Caches the recent due times of schedules, because every service asks for the same few. */
+/** Caches when each schedule was last due, because many services share the same schedule. */
 // eslint-disable-next-line no-restricted-syntax -- it holds only results of a pure function
 const RECENT_TIMES = new Map<string, number>()
 const MAX_RECENT_TIMES = 100
 
-/** Returns the age in seconds at which a backup is too old: `max_age`, or else when two scheduled backups in a row are missing. */
+/**
+ * Returns the maximum age of a service's newest backup, in seconds. This is the `max_age` setting. Without that
+ * setting, the limit is reached when two scheduled backups in a row are missing.
+ */
 export function maxBackupAge({backup, timeZone}: Schedules, now: number): number {
   return backup.maxAgeMs === undefined
     ? now / 1000 - secondLastDue(backup.schedule, timeZone, now)
@@ -57,16 +60,16 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
 }
 
 /**
- * Returns the second most recent time at which a schedule was due. Using real due times instead of a fixed interval
- * handles schedules with gaps, such as no backups on weekends.
+ * Returns the second most recent time at which a schedule was due. Unlike a fixed interval, this works for schedules
+ * with gaps, such as no backups on weekends.
  */
 function secondLastDue(schedule: string, timeZone: string, now: number): number {
   return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)
 }
 
 /**
- * Looks back from the time `due`, and returns when a schedule was last due (`count` 1), second to last (`count` 2), and
- * so on. Times are in seconds since 1970. Returns -Infinity if there is no such time.
+ * Returns the most recent time at which a schedule was due, counting back from the time `due`. A `count` of 2 gives the
+ * second most recent time, and so on. Times are in seconds since 1970. Returns -Infinity if there is no such time.
  */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due

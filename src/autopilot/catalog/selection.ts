@@ -17,16 +17,16 @@ export interface Backup extends Receipt {
   readonly from?: string
   /** The name of the destination that stores this backup. Set only if the backup is a copy. */
   readonly place?: string
-  /** Set if the repository is damaged, but this backup may be unaffected. */
+  /** Set if the backup's repository is damaged, but the backup itself might be intact. */
   readonly mayBeIntact?: true
   /**
-   * Set if the backup's state is `unknown` because it has no valid signature, rather than because it belongs to another
-   * guest or storage.
+   * Set if the backup has no valid signature, and its state is `unknown` for that reason. A backup of another guest or
+   * storage can be `unknown` too.
    */
   readonly isUnsigned?: true
   /**
-   * Set if a damaged backup also has no proof that the autopilot made it. This is a separate field, because the
-   * backup's `state` can only be either `damaged` or `unknown`.
+   * Set if a backup is damaged and there is also no proof that the autopilot made it. The `state` field cannot hold
+   * both `damaged` and `unknown`.
    */
   readonly isAlsoUnknown?: true
   /**
@@ -60,8 +60,8 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
 }
 
 /**
- * Prepares a backup for display if it belongs to another machine, config file or guest. Such backups are found by
- * listing a destination, and are not recorded in the state database.
+ * Converts a backup from another machine, config file or guest to its display form. Such backups are found by listing a
+ * destination, and are not recorded in the state database.
  */
 export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
   const backup = {...receipt, service, from}

@@ -16,7 +16,8 @@ export interface Capturer {
    */
   check(batch?: object): Async<void>
   /**
-   * Lists the files without reading them or running hooks. Absent if the size of the data is known only after a backup.
+   * Lists the files that a backup would contain, without reading them or running hooks. Absent if the size of the data
+   * cannot be known in advance.
    */
   readonly survey?: () => Async<Survey>
   /**
@@ -29,7 +30,10 @@ export interface Capturer {
    * nothing.
    */
   databases?(): Async<readonly DatabasePlan[]>
-  /** Runs the hooks, takes dumps and freezes the service, passes the data to `use`, and always cleans up afterwards. */
+  /**
+   * Prepares a service's data for a backup, and passes the data to `use`. Preparing includes running hooks, dumping
+   * databases and pausing the service. Always cleans up afterwards.
+   */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
 }
 
@@ -38,7 +42,7 @@ export interface Survey {
   readonly sizeBytes: number
   readonly files: readonly SurveyedFile[]
   /**
-   * Returns a sample archive of about `bytes`, with files picked from all over the data. The archive ends early if the
+   * Returns a tar archive with a sample of the service's files, about `bytes` in size. The archive ends early if the
    * files are much larger than expected.
    */
   sample(bytes: number): Sample
@@ -62,8 +66,8 @@ export interface CaptureContext {
   /** The intact backups of the service, newest first. */
   readonly earlier: readonly Receipt[]
   /**
-   * The reason code of a safety check that refused the previous backup. Set only if the user has overridden that check
-   * with `--accept-changes`.
+   * The code of the safety check that blocked the previous backup. Set only if the user has overridden that check with
+   * `--accept-changes`.
    */
   readonly acceptedRefusal?: string
 }
@@ -91,7 +95,7 @@ export interface BundleContent {
   readonly gaps: readonly Component[]
 }
 
-/** Produces the data of one service, and restores it. */
+/** Reads a service's data for backups, and writes it back during restores. */
 export interface Source extends Capturer, Restorer {}
 
 /** The data on a host that belongs to no service. */
@@ -132,8 +136,8 @@ export interface Unrestorable {
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the guest can probably be restored despite the doubt about root access. Root access over SSH is merely
-   * unconfirmed, and without it a restore loses only the container's `lxc.*` options.
+   * Set if the guest can probably be restored anyway. Root access over SSH might work, and is needed only for a
+   * container's `lxc.*` options.
    */
   readonly isMinor?: true
 }

@@ -56,8 +56,8 @@ export interface ServiceStatus {
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
   /**
-   * Why the state of the service's backup is unknown. Set only if the `problem` field is taken by something more
-   * urgent.
+   * Why the state of the service's backup is unknown. Set only if the `problem` field already reports a more urgent
+   * problem.
    */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
@@ -77,7 +77,7 @@ export interface CopyStatus {
 export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
   readonly nextSteps: readonly string[]
   readonly openedAt: string
-  /** The run IDs of the backups that are kept from deletion because of this problem. */
+  /** The run IDs of the backups that are protected from pruning because of this problem. */
   readonly heldRuns?: readonly string[]
   readonly holdExpiresAt?: string
 }
@@ -112,7 +112,7 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
-    // Earlier versions of homelab marked a partial ESXi restore test, which only compares the disks, with `booted:
+    // A partial ESXi restore test only compares the disks. Older homelab versions recorded such a test as `booted:
     // false`.
     const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
 
@@ -172,7 +172,7 @@ export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
 
 /**
  * Returns the backup state to show to users. Even an intact, recent backup is shown as `problem` if its restore test
- * failed or a problem is open, such as an unusable database.
+ * failed or it has an unresolved problem, such as an unusable database.
  */
 export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatus): string {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
@@ -272,7 +272,8 @@ function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): 
 function copyStatus(records: AutopilotState, {destination, name}: Target, status: TargetStatus): CopyStatus {
   const {ageSeconds, newest} = status
   const place = destination.name
-  // The age of a copy with a date in the future is unknown, but nothing is wrong with its data.
+  // A backup copy that is dated in the future counts as `unknown` instead of `damaged`, because only its age is in
+  // doubt.
   const unverified = newest !== undefined && ageSeconds === undefined ? 'unknown' : 'damaged'
   const state = status.state === 'unverified' ? unverified : status.state
   const last = records.lastStep(name, 'copy')
@@ -293,8 +294,8 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // If a report of missing permissions names no guests, the permissions are missing for the cluster itself. It then
-  // applies to every service.
+  // A report of missing permissions applies to the guests that it names. If it names none, it concerns the whole
+  // cluster and applies to every service.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.

@@ -42,8 +42,8 @@ export interface Placement {
   readonly service: string
   readonly location: Location
   /**
-   * Whether the service still exists, and whether its location is fully known. With `uncertain`, it may also depend on
-   * machines or storages that `location` does not list.
+   * Whether the service still exists, and whether its location is fully known. `uncertain` means that it might depend
+   * on more machines or storages than `location` lists.
    */
   readonly presence: 'deleted' | 'known' | 'uncertain'
   readonly replicas: readonly LocatedReplica[]
@@ -90,8 +90,8 @@ export function singlePointOfLoss(service: Location, backups: readonly Location[
 }
 
 /**
- * Combines the locations that something depends on, such as machines and storages. A disaster that destroys any of them
- * destroys the combined location.
+ * Combines several locations, such as a service's machine and storages, into one. The combined location is lost if any
+ * one of them is lost.
  */
 export function lostWithAny(locations: readonly Location[]): Location {
   return {

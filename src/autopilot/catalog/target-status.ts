@@ -15,7 +15,7 @@ export interface TargetStatus {
   readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown' | 'unverified'
   /** The newest usable backup. */
   readonly newest?: Receipt | undefined
-  /** Age of the newest usable backup. Absent if its date is in the future. */
+  /** Age of the newest usable backup. Absent if that backup is dated in the future. */
   readonly ageSeconds?: number | undefined
   /** True if the newest usable backup is too old, or if the first backup is overdue. */
   readonly isOverdue: boolean

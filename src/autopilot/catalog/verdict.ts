@@ -103,8 +103,8 @@ export function assess({observations, receipt}: Replica): Assessment {
 }
 
 /**
- * Returns the newest intact backup that an incremental backup may be based on. If a backup was found to have wrong
- * contents, all backups made before that discovery are ruled out.
+ * Returns the newest intact backup that can serve as the parent of an incremental backup. Once any backup is found to
+ * have wrong contents, only backups made after that discovery qualify.
  */
 export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
@@ -135,8 +135,8 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
   const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
   if (damage !== undefined) return damaged(damage, read, read.at)
-  // The Proxmox storage API reports a backup's size but no checksum. If the backup has failed a checksum test before, a
-  // correct size does not make it intact again.
+  // The Proxmox storage API reports a backup's size but no checksum. A correct size is not enough to mark a backup as
+  // intact after it has failed a checksum test.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
   const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
   if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}

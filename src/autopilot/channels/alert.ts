@@ -10,13 +10,13 @@ interface AlertText {
   /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
   readonly body: string
   /**
-   * The category of the problem that this alert is about. Default: the category of its event. Recovery alerts set this
-   * to say which kind of problem has ended.
+   * The category of the problem that this alert is about. By default, it is determined by the alert's event. An alert
+   * about a resolved problem sets this to say which kind of problem has ended.
    */
   readonly topic?: Topic
   /** A stable ID for a problem whose display name can change. By default, the name is the ID. */
   readonly id?: string
-  /** When the problem or recovery began, in ms since 1970. Default: now. */
+  /** When the problem began or was resolved, in ms since 1970. Default: now. */
   readonly since?: number
 }
 

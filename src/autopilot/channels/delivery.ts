@@ -79,7 +79,7 @@ export class Delivery {
       // block all later ones in the queue.
       if (sent.isErr() && sent.error.kind === 'refused')
         sent = await send(notifications.map((notification) => ({...notification, text: REJECTED, nextStep: REJECTED})))
-      // A message that reached some of its recipients counts as sent, so that they do not get it twice.
+      // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
       if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
       else if (sent.isErr()) {
         // A retry normally resends the same message with the same ID. If the message was certainly not delivered, clear

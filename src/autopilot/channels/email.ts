@@ -51,8 +51,8 @@ export const email = channelKind({
     const content = await mail.build()
     let isTransmitted = false
     /**
-     * Yields the email body on demand. Nodemailer reads it only after the SMTP server has accepted the sender and
-     * recipients, which shows that transmission has begun.
+     * Yields the email body, and records that its transmission has begun. Nodemailer requests the body only after the
+     * SMTP server has accepted the sender and recipients.
      */
     function* readBody(): Generator<Buffer> {
       isTransmitted = true
@@ -86,7 +86,8 @@ async function connected(
 ): Promise<Result<void, Failure>> {
   const {smtp_host: host, smtp_password: pass = '', smtp_port: at = SUBMISSION_PORT, smtp_user: user} = server
   const {default: Connection} = await import('nodemailer/lib/smtp-connection')
-  // Send a password only over TLS to a trusted server. Without a login, use TLS if the server offers it.
+  // Send the SMTP password only over TLS to a trusted server. If no login is configured, TLS is used whenever the
+  // server offers it.
   const trust = {...server, isOpen: user === undefined && server.ca_file === undefined}
   const isOpen = trust.isOpen && server.fingerprint === undefined
   const connection = new Connection({

@@ -31,7 +31,10 @@ const MAX_ROUNDS = 5
  * backups time to catch up.
  */
 const CATCH_UP_MS = 30 * 60_000
-/** An outage delays the alert about a problem at most this long, because the problem may have another cause by then. */
+/**
+ * Maximum time to postpone an alert about a side effect of an outage. After this long, the problem might have a
+ * different cause.
+ */
 const MAX_OUTAGE_WAIT_MS = 24 * 3_600_000
 const DEFAULT_STEP = nextStep('To see more', 'autopilot', 'status')
 
@@ -47,7 +50,8 @@ export class Outbox {
 
   /**
    * Records an alert. Call this in the transaction that records its cause, so that a crash cannot lose the alert.
-   * One-time announcements are queued immediately. Alerts about problems and recoveries are timed by `dueMessage`.
+   * One-time announcements are queued immediately. For alerts about problems and recoveries, `dueMessage` decides when
+   * to send them.
    */
   queue(alert: Alert): void {
     const {settings, state, timing} = this.autopilot
@@ -165,8 +169,9 @@ export class Outbox {
   }
 
   /**
-   * True if a problem's alert is postponed, because the channel already gets an alert about the outage that caused it.
-   * A problem that outlasts the outage by `CATCH_UP_MS`, or has waited for `MAX_OUTAGE_WAIT_MS`, is reported normally.
+   * True if a problem's alert is postponed, because the channel already gets an alert about the outage that caused the
+   * problem. The alert is sent anyway `CATCH_UP_MS` after the outage ends, or once it has waited for
+   * `MAX_OUTAGE_WAIT_MS`.
    */
   private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
@@ -238,8 +243,8 @@ export class Outbox {
   }
 
   /**
-   * Returns when the mute of a service or node expires, or undefined if it is not muted. An open-ended mute never hides
-   * a finding, such as a damaged backup, because a stopped service can stay muted forever.
+   * Returns when the mute of a service or node expires, or undefined if it is not muted. A mute without an end time
+   * does not apply to problems such as a damaged backup, because a stopped service can stay muted forever.
    */
   private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
     const mutes = this.autopilot.state.messages.mutes()
@@ -299,8 +304,8 @@ const nameOf = ({name}: Channel): string => `channel ${name}`
 const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
 /**
- * Returns the timestamp for a new alert event: the current time, adjusted to be later than the previous event. A
- * previous event that is dated in the future is ignored.
+ * Returns the timestamp for a new alert event. This is the current time, increased if necessary so that it follows the
+ * previous event. A previous event that is dated in the future is ignored.
  */
 function nextAfter(last: SubjectChange | undefined, now: number): number {
   return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)

@@ -16,7 +16,7 @@ const settings = {
 }
 
 const MAX_BYTES = 2 ** 20
-/** Exit codes with which `systemctl is-active` prints a state. */
+/** The exit codes of `systemctl is-active` which mean that it has printed the unit's state. */
 const STATE_EXIT_CODES = [0, 3, 4]
 /**
  * Errors from ssh, docker and systemctl that mean the health check lacks permission, or systemd is missing. The service

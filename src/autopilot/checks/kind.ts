@@ -62,8 +62,8 @@ export interface CheckKind {
   /** The settings of the check type. Absent for built-in checks, which users cannot list in the config file. */
   readonly settings?: CheckSettings
   /**
-   * Converts the settings from the config file to a health check. If the result has a `type` field, the check is run as
-   * that type. By default, the settings are used as they are.
+   * Converts a health check's settings from the config file to their internal form. The result can set `type` to run a
+   * different type of check. By default, the settings are used unchanged.
    */
   read?(settings: object, service: CheckedService): object
   /** True if the health check starts external programs. Only a limited number of such checks run at the same time. */
@@ -74,8 +74,8 @@ export interface CheckKind {
    */
   hostOf?(check: HealthCheck): string
   /**
-   * Returns the server that a health check queries, such as a DNS server, if that is not the host being checked. Every
-   * network check must implement either this method or `hostOf`.
+   * Returns the server that a health check queries instead of contacting the service itself, such as a DNS server or a
+   * hypervisor. Every network check must implement either this method or `hostOf`.
    */
   serverOf?(check: HealthCheck): string
   /**

@@ -3,7 +3,7 @@ import {dictionary} from '../../domain/dictionary.js'
 import {publicLookup} from '../programs/lookup.js'
 import {isPublic} from '../settings/health-check.js'
 
-/** Descriptions of socket error codes. Each completes a sentence that starts with the host name. */
+/** Descriptions of socket error codes. The host name is put in front of a description to form a sentence. */
 const DESCRIPTIONS = dictionary<string>({
   CERT_HAS_EXPIRED: 'has an expired certificate',
   CERT_NOT_YET_VALID: 'has a certificate that is not valid yet. Check the clock of this machine',
@@ -30,7 +30,7 @@ export async function lookupOf(host: string, signal: AbortSignal): Promise<{read
   return isPublic(host) ? {lookup: await publicLookup(signal)} : {}
 }
 
-/** Describes a socket error as the end of a sentence that starts with the host name. */
+/** Describes a socket error. The caller puts the host name in front of this text to form a sentence. */
 export function describeSocketError(error: NodeJS.ErrnoException): string {
   return DESCRIPTIONS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
 }

@@ -155,8 +155,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   const planFrom = (backup: Backup) =>
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
-  // Fall back to the backup's other copies here too. Planning the restore read only the file list, so damaged data may
-  // not show up until now.
+  // If restoring fails, try the backup's other copies. Planning checks just the file list, so damaged file contents
+  // might first be noticed here.
   const apply = (): Async<ChosenFile> =>
     withCopies(context, planned.backup, (backup) =>
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
@@ -181,7 +181,7 @@ export function performRestore(
   shown: readonly string[] = [],
 ): Async<RestoreResult> {
   return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
-    // Print the warnings only for a file restore. For a guest, they have already been printed.
+    // Print the warnings only for a file restore. A guest restore has already printed its own.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
     const added = (restored.warnings ?? []).filter((warning) => !shown.includes(warning))
     if (isFiles) for (const warning of added) await command.warning(warning)

@@ -112,8 +112,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * If set, the command continues with an in-memory database when the state database fails, and shows this text as a
-   * warning. Making a backup or restore matters more than recording it.
+   * The warning to show if the state database fails. If set, the command then continues with an in-memory database,
+   * because making a backup or restore matters more than recording it.
    */
   protected readonly memoryFallbackNote: string | undefined = undefined
   /** True for long background work, which runs at low process priority. */
@@ -303,8 +303,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
-    // The cluster may turn out to be a simulator only once it is contacted. That happens if the simulator starts later,
-    // or is behind a forwarded port.
+    // A simulator is sometimes recognized only after connecting to it, for example if it starts after this command or
+    // is behind a forwarded port.
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
@@ -380,13 +380,13 @@ export abstract class AutopilotCommand extends BaseCommand {
     return isSimulated(found.unwrapOr(undefined), this.environment, file)
   }
 
-  /** Returns an autopilot that uses the same config file as the given run. */
+  /** Returns an `Autopilot` instance for the config file with which the given run was started. */
   protected async openFor(run: string, autopilot: Autopilot): Promise<Autopilot> {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
     if (file === settings.file) return autopilot
-    // Do not switch to a project folder's config file automatically, because it may have changed since the user
-    // approved it. The user must name it with `--file`.
+    // Do not automatically load the run's config file if it is in a project folder. It might have changed since the
+    // user approved it, so the user must pass it with `--file`.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
         failure('refused', `run ${run} was started with the config file ${file}, not with ${settings.file}`, {
@@ -448,8 +448,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // A name may match both a service and the guest of a different service. Prefer the service with that name, unless
-      // the user can also select it by its own guest's name.
+      // The given name might be both the name of one service and the guest name of another. Prefer the first service,
+      // unless it has a guest name of its own by which the user can select it.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -519,8 +519,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // Leave the run ID out of the suggested `resume` command if this run has already ended. The interruption then hit
-    // the follow-up run that copies the new backups.
+    // If the backup run has already ended, the interruption hit the copy run that follows it. In that case, suggest
+    // `resume` without the backup run's ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)

@@ -76,8 +76,8 @@ export async function reportUncovered(
 }
 
 /**
- * Warns about each destination folder that is too small for its backups, and returns a summary line for each of the
- * others.
+ * Warns about each destination folder that is too small for its backups. Returns a summary line for each folder that is
+ * large enough.
  */
 export async function reportSpace(
   command: {warning(text: string): Promise<void>},
@@ -144,7 +144,7 @@ export async function reportUnprotected(
   }
 }
 
-/** Returns a service's problem as shown to users, with the reason for an `unknown` backup. */
+/** Returns the text that describes a service's problem. If the backup status is `unknown`, the text also says why. */
 export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
   return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
 }

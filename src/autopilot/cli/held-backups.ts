@@ -28,7 +28,10 @@ export function datedId({id, time}: Backup): string {
   return `${shortBackupId(id)} (${asTime(new Date(time).toISOString())})`
 }
 
-/** Adds a restic snapshot's date to a restore plan. Other backups have the date in their ID. */
+/**
+ * Adds the backup's date to a restore plan if the backup is a restic snapshot. The IDs of other backups already show
+ * the date.
+ */
 export function withDate(plan: string, {id, time}: Backup): string {
   return shortBackupId(id) === id ? plan : `${plan}\nthe backup is from ${asTime(new Date(time).toISOString())}`
 }

@@ -11,7 +11,10 @@ import {systemdUnit} from '../programs/systemd-unit.js'
 import {LISTEN_ON_NETWORK} from './serve.js'
 
 const NAME = 'homelab-autopilot'
-/** Environment variables that are copied to the unit, so that the daemon finds the same files. */
+/**
+ * Environment variables that are copied to the systemd unit, so that the daemon uses the same config and state folders
+ * as the CLI.
+ */
 const PASSED_VARIABLES = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
 /**
  * The daemon's PATH. The calling shell's PATH is not copied, because other users may be able to write to its folders.
@@ -34,8 +37,8 @@ export interface Unit {
  * @param root the installation folder of the package
  */
 export function ownProgram(root: string): readonly string[] {
-  // The standalone binary is started directly, without the path of a script. It is recognized by its virtual
-  // installation folder.
+  // The standalone binary needs no script argument. It can be recognized by its installation folder, which is in Bun's
+  // virtual filesystem.
   return root.startsWith('/$bunfs/') ? [process.execPath] : [process.execPath, `${root}/bin/run.js`]
 }
 
@@ -67,7 +70,9 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
   }
 }
 
-/** Writes a unit file. If a different unit file exists, renames that file and returns its new path. */
+/**
+ * Writes a systemd unit file. An existing file with different contents is renamed first, and its new path is returned.
+ */
 export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'unique'>): string | undefined {
   fs.mkdirSync(path.dirname(file), {recursive: true})
   const isChanged = fs.existsSync(file) && fs.readFileSync(file, 'utf8') !== text

@@ -32,7 +32,7 @@ interface Form {
   readonly to?: string
 }
 
-/** Where a restore writes to, together with the CLI flags and form fields that select it. */
+/** The destination of a restore, together with the CLI flags and form fields that select it. */
 interface TargetChoice {
   readonly target: RestoreTarget
   readonly flags: readonly string[]

@@ -120,8 +120,8 @@ export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, u
 }
 
 /**
- * Lists the updates that are postponed until they reach their minimum age, with one line for each date on which some
- * become due.
+ * Lists the updates that are still too new to install. Each line has the updates that become old enough at the same
+ * time.
  */
 function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
   const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>

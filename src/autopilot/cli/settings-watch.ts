@@ -98,7 +98,10 @@ export class SettingsWatch {
     return this.reader.load(guests.unwrapOr([]))
   }
 
-  /** Returns the checksums of the saved config files, and of the version that the daemon may use. */
+  /**
+   * Returns two checksums of the config files: one for the version on disk, and one for the version that is approved
+   * for the daemon.
+   */
   private versions(): [saved: string, approved: string] {
     const saved = this.digestNow().unwrapOr('')
     return [saved, approvedDigest(this.autopilot.settings.file, this.environment) ?? saved]

@@ -13,10 +13,10 @@ import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 
 /**
- * True if a context (saved cluster connection) points to a simulator, so that SSH and health checks must be simulated
- * too. Does not log in, because the autopilot must work while its cluster is down.
+ * True if a context (saved cluster connection) points to a simulator. SSH and health checks must then be simulated too.
+ * Does not log in, because the autopilot must work while its cluster is down.
  * @param context undefined if there is none, for example after `simulator stop`
- * @param file the config file for which the result is cached, so that it is known while the simulator is stopped
+ * @param file the config file; the result is cached for it, and used while the simulator is stopped
  */
 export async function isSimulated(
   context: ContextSettings | undefined,
@@ -39,7 +39,7 @@ function remember(marker: string, isSimulator: boolean): void {
     if (isSimulator) fs.writeFileSync(marker, '', {mode: 0o600})
     else fs.rmSync(marker)
   } catch {
-    // A read-only state folder must not stop a command.
+    // Ignore write errors, so that commands still work if the state folder is read-only.
   }
 }
 

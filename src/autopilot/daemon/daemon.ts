@@ -34,7 +34,10 @@ const MAX_SLEEP_MS = 30_000
 const RESUME_MS = 5 * 60_000
 /** How often the daemon checks whether its config file has changed. */
 const RELOAD_MS = 15_000
-/** After the daemon starts, a due weekly summary waits this long, so that scans and missed backups can finish first. */
+/**
+ * How long the daemon waits after startup before it sends a weekly summary, so that scans and missed backups can finish
+ * first.
+ */
 const WARM_UP_MS = 10 * 60_000
 
 /** Backs up, updates and monitors services on their schedules until the daemon is stopped. */

@@ -55,9 +55,12 @@ export const REQUESTABLE = {
 export const isRequestable = (kind: string): kind is keyof typeof REQUESTABLE => Object.hasOwn(REQUESTABLE, kind)
 
 /**
- * The kinds of jobs that the daemon resumes automatically after an interruption. The others are left to the user. A
- * delayed rollback would discard new data, a node being upgraded may be under repair, drills have manual steps, and a
- * delayed start or stop would be a surprise.
+ * The kinds of jobs that the daemon resumes automatically after an interruption. Other kinds are unsafe to resume
+ * unattended:
+ * - A delayed rollback would discard new data.
+ * - A node whose upgrade was interrupted might be under repair.
+ * - Drills have manual steps.
+ * - A delayed start or stop would surprise the user.
  */
 const RESUMABLE = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
 export const isResumableKind = (kind: RunKind): kind is (typeof RESUMABLE)[number] =>

@@ -38,8 +38,8 @@ export interface RequestedWork extends Work {
 /** The daemon resumes an interrupted run only if the run is younger than this. */
 const MAX_RESUME_AGE_MS = 86_400_000
 /**
- * Time limit for resuming an interrupted restore automatically, counted from its last attempt. A later restore could
- * overwrite changes that the user has made since.
+ * An interrupted restore is resumed automatically only within this time after its last attempt. Resuming it any later
+ * could overwrite changes that the user has made in the meantime.
  */
 const MAX_RESTORE_PAUSE_MS = 3_600_000
 const RECENT_RUNS = 50
@@ -174,8 +174,8 @@ export class DaemonRuns {
   }
 
   /**
-   * Records a requested run, unless an identical run is already active.
-   * @param same the ID of the identical run, which exists after a double click, for example
+   * Records a run that a user has requested, unless an identical run is already active, as after a double click.
+   * @param same the ID of that identical run, if any
    */
   private ask(
     kind: keyof Runs,
@@ -243,8 +243,8 @@ export class DaemonRuns {
    */
   unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // When the daemon starts, resume unfinished jobs even if new jobs are blocked. `autopilot deploy` restarts the
-    // daemon before it lifts its block, so these jobs would otherwise not be resumed.
+    // At daemon startup, resume unfinished jobs even if new jobs are blocked. This is needed because `autopilot deploy`
+    // restarts the daemon while it is still blocking new jobs.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates

@@ -49,8 +49,8 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
 }
 
 /**
- * Scans all backup destinations and then returns the weekly summary. The daemon skips this scan, because it scans
- * regularly anyway.
+ * Scans all backup destinations, and returns a weekly summary based on the fresh results. The daemon does not need this
+ * function, because it already scans regularly.
  */
 export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typeof weeklySummary>> {
   await refreshTargets(

@@ -104,8 +104,8 @@ const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? ''
  * can contain secrets.
  */
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {
-  // Leave numbers in warnings, such as a node's free memory, out of the hash. They change constantly, so the preview
-  // would always look outdated by the time the user confirms it.
+  // When hashing an action's preview, ignore numbers in its warnings, such as a node's free memory. They change
+  // constantly, so the preview would always look outdated by the time the user confirms it.
   const warnings = plan.warnings?.map((warning) => warning.replaceAll(/[\d.]+/g, ''))
   const content = JSON.stringify([service, plan.text, plan.command, plan.answer, warnings])
   return createHmac('sha256', key).update(`plan ${content}`).digest('base64url')

@@ -77,7 +77,10 @@ function plainServer({fetch}: Hono): Listener {
   return {server, disconnect: () => 'closeAllConnections' in server && server.closeAllConnections()}
 }
 
-/** Serves HTTPS, and answers plain HTTP on the same port, so that links, push URLs and health probes with `http://` still work. */
+/**
+ * Serves HTTPS, and also answers plain HTTP on the same port. This keeps `http://` URLs working in links, check-in
+ * scripts and uptime monitors.
+ */
 function tlsServer(app: Hono, {cert, key}: Certificate): Listener {
   const secure = createAdaptorServer({fetch: app.fetch, createServer: https.createServer, serverOptions: {cert, key}})
   const sockets = new Set<Socket>()
@@ -96,7 +99,8 @@ function tlsServer(app: Hono, {cert, key}: Certificate): Listener {
       secure.emit('connection', socket)
     })
   })
-  // Node's HTTPS server enforces its timeouts for slow requests only after a `listening` event.
+  // Forward the `listening` event to the HTTPS server. Without that event, Node does not enforce the timeouts for slow
+  // requests.
   server.once('listening', () => secure.emit('listening'))
   const disconnect = (): void => {
     secure.close(() => {})

@@ -23,7 +23,10 @@ export interface Site {
 /** Settings that restrict access to the dashboard. */
 export interface Access {
   readonly credentials: Credentials
-  /** Host names and IP addresses that requests may use. The first entry is the address that the server listens on. */
+  /**
+   * The host names and IP addresses that the dashboard accepts in request URLs. The first entry is the address that the
+   * server listens on.
+   */
   readonly hosts: readonly string[]
   /** True if the dashboard refuses all actions and downloads. */
   readonly isReadOnly?: boolean

@@ -14,8 +14,9 @@ const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
 const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$suffix" ] || echo "$suffix"; done`
 
 /**
- * Shell script that moves a database copy and its journals into the staging folder, with the owner and mode of the
- * original, and prints their suffixes. A container may have written them, so only regular files are accepted.
+ * Shell script that moves the copy of an SQLite database and its journal files into the staging folder. It gives them
+ * the original's owner and mode, and prints their suffixes. It accepts only regular files, because the copy might come
+ * from an untrusted container.
  * $1: folder with the copy, $2: the original, $3: its path in the staging folder
  */
 const MOVE_TO_STAGE = `mkdir -p -- "\${3%/*}" || exit
@@ -81,8 +82,8 @@ export function captureSqlite(database: Database, path: string, stage: Stage): A
 }
 
 /**
- * Checks the integrity of an idle SQLite database directly on its live file. No copy is needed, because nothing has
- * written to it for days. Fails like `Shell.run`.
+ * Checks the integrity of an SQLite database that has not been written to for days. Such a database can be checked in
+ * place, without making a copy. Fails like `Shell.run`.
  */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
   return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
@@ -102,7 +103,7 @@ function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteChe
 }
 
 /**
- * Calls `use` with a shell that can run SQLite. It prefers the host's SQLite tools. If there are none, it tries a
+ * Calls `use` with a shell that can run SQLite. Prefers the SQLite tools on the host. If the host has none, tries a
  * temporary container made from the application's image.
  */
 function withSqliteTool<T>(

@@ -105,8 +105,8 @@ function captureWithEngineTools(
   const plain: Outcome = {database, method: 'files'}
   if (engine === 'sqlite' && path !== undefined) {
     if (!activity.isIdle) return captureSqlite(database, path, stage)
-    // Skip the integrity check of an idle database if the previous backup found no problem with it. The database has
-    // not changed since.
+    // Skip the integrity check of an SQLite database that has not changed for a week, if the previous backup found no
+    // problem with it.
     const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
     return isChecked || activity.hasJournal ? okAsync(plain) : checkIdleSqlite(database, path, stage)
   }
@@ -146,8 +146,8 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Outcome
 }
 
 /**
- * Pauses or stops these databases together, and meanwhile copies their files to the staging folder. Returns the updated
- * result for each database.
+ * Pauses or stops these databases together, and copies their files to the staging folder while they are inactive.
+ * Returns the updated result for each database.
  */
 function captureDuringInterruption(
   outcomes: readonly Outcome[],

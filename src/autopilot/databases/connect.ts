@@ -12,7 +12,7 @@ import {Shell} from './shell.js'
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
 const DIGEST = `docker image inspect --format '{{range .RepoDigests}}{{println .}}{{end}}' -- "$1" | head -n 1`
 
-/** A connection to a database server, and the details about its environment that a restore needs. */
+/** A connection to a database server, together with the server details that a restore needs, such as its container. */
 export interface Session extends Pick<StoredDump, 'container' | 'user'> {
   readonly connection: Connection
   /** Name of the server's container. */

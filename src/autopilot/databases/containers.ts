@@ -50,8 +50,8 @@ export interface Writer {
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean
   /**
-   * The location of the host path inside the container. Absent if the container mounts only a part of it, such as a
-   * subfolder or a single file.
+   * The path at which the container sees the host's folder. Absent if the container mounts only a subfolder or a single
+   * file of it.
    */
   readonly path?: string
   /** The mounted directory or file on the host. */

@@ -60,7 +60,10 @@ export interface Engine {
   readonly name: EngineName
   /** The display name, such as `PostgreSQL`. */
   readonly title: string
-  /** File names that identify a data directory. Every data directory has at least one of them at its top level. */
+  /**
+   * File names that identify a data directory of this database engine. Every such directory has at least one of them at
+   * its top level.
+   */
   readonly markers: readonly string[]
   /**
    * Shell condition that succeeds if `$1` really is a data directory of this engine. It runs only on directories that

@@ -7,7 +7,7 @@ import {interruptionOf} from './interruption.js'
 import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
-/** The temporary folder that collects the database dumps and copies for one backup, with its host and service. */
+/** The staging area of one backup: a temporary folder on the service's host that collects database dumps and copies. */
 export interface Stage {
   readonly service: ServiceSettings
   readonly host: Shell
@@ -46,8 +46,8 @@ export function remedyFor(service: ServiceSettings, writers: readonly Writer[], 
 }
 
 /**
- * True if pausing or stopping the application would give a consistent database backup, but the service's `consistency`
- * setting forbids it.
+ * True if a consistent database backup requires pausing or stopping the application, but the service has no
+ * `consistency` setting that allows this.
  */
 export function needsConsistency(service: ServiceSettings, writers: readonly Writer[]): boolean {
   return service.consistency === undefined && interruptionOf({...service, consistency: 'pause'}, writers) !== undefined

@@ -26,8 +26,8 @@ const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
 
 /**
- * The location of a backup's restored metadata folder, which holds its database dumps. Older backups may not have this
- * folder.
+ * The location of a backup's restored metadata folder, which holds its database dumps. Backups made by older homelab
+ * versions might lack this folder.
  */
 export interface Metadata {
   readonly folder: string
@@ -59,7 +59,8 @@ export interface DatabaseTargets {
 
 /**
  * Checks that a backup's database dumps can be loaded on a host, before anything is changed. Returns a function that
- * loads them. It needs missing or empty data directories, and fails with `check-failed` if a dump is damaged.
+ * loads them. That function requires the data directories to be missing or empty, and fails with `check-failed` if a
+ * dump is damaged.
  */
 export function prepareDatabases(
   metadata: Metadata,
@@ -112,8 +113,9 @@ export interface TestedDatabases extends LoadedDatabases {
 }
 
 /**
- * Loads every dump of a restored backup into a scratch server, checks the integrity of all databases, and compares their row
- * counts with those of the backup. Writes nothing below `root`. Fails with `check-failed`.
+ * Tests the databases of a restored backup. Loads each dump into a temporary database server, checks the integrity of
+ * all databases, and compares their row counts with the recorded ones. Does not modify the restored files. Fails with
+ * `check-failed`.
  * @param root the folder on this machine with the restored files
  * @param scratch an empty folder on this machine
  */

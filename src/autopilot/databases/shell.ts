@@ -19,7 +19,7 @@ export interface ScriptOptions {
   readonly outputFile?: string
 }
 
-/** Runs POSIX shell scripts where the programs of a database are: in a container, or on a host. */
+/** Runs POSIX shell scripts in the container or on the host that has the database tools. */
 export class Shell {
   constructor(
     readonly programs: Programs,

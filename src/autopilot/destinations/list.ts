@@ -45,8 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Refuse to write if two configured destinations have the same address. Duplicates are normally recognized by
-      // listing the same backups, but a new destination has no backups yet.
+      // Refuse to write if two configured destinations have the same address. Duplicate destinations are normally
+      // detected because they contain the same backups, but that does not work while they are empty.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

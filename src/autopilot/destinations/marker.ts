@@ -37,10 +37,10 @@ export interface MarkedFolder {
 type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
 
 /**
- * Checks that a backup folder responds and is on the expected disk: one that was used before, or accepted with `backup
- * adopt`. Fails with `unreachable` if the folder does not respond, and with `refused` and the reason `folder-away` if
- * the disk is wrong or missing. `isUnreachableFailure` recognizes both.
- * @param create create the folder and its marker file on first use; ignored if `folderUse` is `read`
+ * Checks that a backup folder responds and is on a known disk. A disk is known if it was used before, or if the user
+ * approved it by running `backup adopt`. Fails with `unreachable` if the folder does not respond. Fails with `refused`
+ * (reason `folder-away`) if the disk is unknown or missing. `isUnreachableFailure` is true for both failures.
+ * @param create create the folder and its ID marker file on first use; ignored in a read-only run
  */
 export function openMarkedFolder(
   root: string,
@@ -68,9 +68,9 @@ export function openMarkedFolder(
 }
 
 /**
- * Approves the disk that is now mounted at the backup folder `root` for storing backups, even if /etc/fstab expects
- * another disk. Previously approved disks can still be used, too. Fails with `unreachable` if the folder does not
- * respond, with `no-capacity` if it is full, and with `refused` if it is not writable or the run is read-only.
+ * Allows backups to the disk that is currently mounted at the backup folder `root`, even if /etc/fstab expects another
+ * disk. Disks that were allowed earlier remain allowed. Fails with `unreachable` if the folder does not respond, with
+ * `no-capacity` if it is full, and with `refused` if it is not writable or the run is read-only.
  */
 export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
   return safeTry(async function* () {
@@ -85,9 +85,9 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 }
 
 /**
- * After a disaster recovery, blocks backups to a folder whose disk may not be mounted yet, so that they cannot fill the
- * system disk. The user lifts the block with `backup adopt`. A folder that has its marker file is not blocked. Returns
- * true if the folder is blocked.
+ * Blocks backups to a folder after a disaster recovery, because its disk might not be mounted yet and they would fill
+ * the system disk. The user unblocks it by running `backup adopt`. A folder that contains its ID marker file is on a
+ * mounted disk, so it is not blocked. Returns true if the folder is blocked.
  */
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})
@@ -102,8 +102,8 @@ export function adoptCommand({isPrimary, name}: Named): string {
 }
 
 /**
- * Checks only once per run whether each backup folder responds, so that an unreachable file server delays only the
- * first service.
+ * Checks whether a backup folder responds, and caches the result for the run. That way, the run waits for an
+ * unreachable file server only once, instead of once per service.
  */
 class FolderProbes {
   readonly #answers = new Map<string, Promise<boolean>>()

@@ -151,7 +151,7 @@ export class SharedFolder {
     }
   }
 
-  /** Makes the next read of a file come from the storage medium, even if another program reads it. */
+  /** Evicts a file from the page cache, so that the next read by any program comes from the disk. */
   async dropCache(name: string): Promise<void> {
     const file = await this.#openFile(name, O_RDONLY)
     await dropCache(file).finally(() => file.close())
@@ -192,7 +192,7 @@ export class SharedFolder {
    */
   async reopenFile(name: string): Promise<FileHandle | undefined> {
     if (this.stat(name)?.isFile() !== true) return undefined
-    // Create a test file to learn the expected owner and mode, because FAT and SMB mounts assign their own.
+    // Create a test file to find out which owner and mode new files get here. FAT and SMB mounts override both.
     const probe = `${name}.${randomBytes(4).toString('hex')}${UNFINISHED}`
     this.createText(probe, '')
     const expected = this.stat(probe)
@@ -267,7 +267,7 @@ export class SharedFolder {
   }
 
   #at<T>(name: string, use: (entry: string) => T): T {
-    // Once a folder is closed, the system may reuse its file descriptor for another folder.
+    // Never use a closed folder, because its file descriptor might now refer to a different folder.
     if (this.#descriptor === undefined) throw new Error(`${this.path} is closed`)
     if (name === '' || name === '..' || name.includes('/'))
       throw new UnexpectedEntry(`${JSON.stringify(name)} is not a file name`)

@@ -50,7 +50,10 @@ const summarySchema = z.object({
   baselines: z.optional(z.array(holdSchema)),
 })
 
-/** Parses the summary in a manifest or a snapshot tag. Returns an empty summary if the value is malformed. */
+/**
+ * Parses a backup's summary, which is stored in its manifest or in a restic snapshot tag. Returns an empty summary if
+ * the value is malformed.
+ */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
   // Skip reported problems of an unknown kind, which a newer version of homelab may have written. Keep the others,

@@ -18,7 +18,7 @@ export interface ManualStep {
   readonly finding?: string
 }
 
-/** The drill's name and its target recovery time, which are recorded with each step. */
+/** The name and target recovery time of a disaster recovery drill. Both are recorded with each of its steps. */
 type Planned = Pick<Drill, 'name' | 'targetMs'>
 
 interface Practised extends Partial<Omit<RestoreTestResult, 'run' | 'seconds'>> {
@@ -47,7 +47,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
     return run
   }
 
-  /** Returns the report of a drill, including unfinished steps. */
+  /** Returns the report of a disaster recovery drill, including unfinished steps. */
   report(run: string): DrillReport {
     const steps = this.autopilot.state.steps(run)
     const [recorded] = this.autopilot.state.runs(1, run)

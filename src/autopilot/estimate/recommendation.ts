@@ -5,7 +5,7 @@ import type {StorageUse} from '../catalog/forecast.js'
 export const METHODS = ['files', 'restic', 'vzdump', 'pbs'] as const
 export type Method = (typeof METHODS)[number]
 
-/** Formats the storage needed now and later: `1 GiB → 9 GiB` */
+/** Formats the space that backups need now and the space that they will grow to, for example `1 GiB → 9 GiB`. */
 export function useText(use: StorageUse | undefined): string {
   return use === undefined ? '' : `${formatSize(use.nowBytes)} → ${formatSize(use.fullBytes)}`
 }

@@ -135,7 +135,7 @@ function fileNeed(autopilot: Autopilot, service: ServiceSettings, isQuick: boole
     const recorded = isQuick ? recordedNeed(autopilot, service) : undefined
     if (recorded !== undefined) return ok(recorded)
     const scanned = isQuick ? ok() : await scanTarget(autopilot, primaryTarget(autopilot.settings, service))
-    // Ignore a missing backup folder: users run the estimate to decide which disk to configure.
+    // Ignore a missing backup folder, because users might want a size estimate before they set up a backup disk.
     if (scanned.isErr() && scanned.error.kind !== 'config-invalid') return err(scanned.error)
 
     const survey = yield* autopilot.drivers.source(service).survey?.() ?? ok(undefined)

@@ -134,8 +134,8 @@ export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: str
 }
 
 /**
- * Returns a warning for each sync job with the commands that set it up. Sync jobs run on the Proxmox Backup Server, so
- * the autopilot cannot create them.
+ * Returns one warning per sync job, which lists the commands to set up that job. Sync jobs run on the Proxmox Backup
+ * Server, so the autopilot cannot create them.
  */
 export function syncCommands(raw: RawBackup = {}): string[] {
   const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}

@@ -12,7 +12,7 @@ interface Services {
   /** The text of the config file, with inline lists converted so that each service has its own lines. */
   readonly text: string
   readonly items: readonly Item[]
-  /** Text offset at which the key `services` ends in the config file. Absent if there is no such key. */
+  /** The offset in the config file's text just after the `services` key. Absent if there is no such key. */
   readonly keyEnd?: number
 }
 

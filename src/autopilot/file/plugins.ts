@@ -24,7 +24,7 @@ interface RawPlugin {
 
 /**
  * Returns the plugin that is configured in a section of the config file.
- * @param own the service's own plugin, which is used if the section names none
+ * @param own the service's own plugin, used as the default if the section does not name a plugin
  */
 export function pluginOf(
   {options, plugin, timeout = ''}: RawPlugin,

@@ -33,8 +33,8 @@ export function secretOf(raw: object, name: string, reading: ConfigContext): Rea
 /** Matches environment variables that hold a file path, such as SSL_CERT_FILE, RESTIC_CACERT and RCLONE_CONFIG. */
 const PATHS = /_(?:CACERT|CERT|CONFIG|CREDENTIALS|FILE)$/
 /**
- * True if a variable holds a relative path: `./file`, `../file`, or a bare `file` in a variable that is known to hold a
- * path.
+ * True if an environment variable holds a relative path, such as `./file` or `../file`. A bare `file` counts only if
+ * the variable's name shows that it holds a path.
  */
 const isRelative = (name: string, value: string): boolean =>
   /^\.{1,2}\//.test(value) || (PATHS.test(name) && /^[^/~]/.test(value))

@@ -88,8 +88,8 @@ export function replaceConfig(
 }
 
 /**
- * Replaces an existing config file, or the file that it links to. Its owner and its readers stay the same, because the daemon may
- * run as another user. A file with a secret becomes private.
+ * Overwrites an existing config file, following symlinks. Keeps the owner and read permissions, because the daemon
+ * might run as another user. If the new text contains a secret, only the owner gets access.
  */
 export function overwriteConfig(file: string, text: string, {unique}: AppEnvironment): void {
   const {gid, mode, uid} = fs.statSync(file)

@@ -563,7 +563,7 @@ const drill = z.strictObject({
 /** Schema of the files in `services.d`. */
 export const serviceSchema = service
 
-/** A list that may be null, which is how YAML parses a list whose entries are all commented out. */
+/** Schema for a list that also accepts null. YAML parses a list as null if all its entries are commented out. */
 const listOf = <T extends z.ZodMiniType>(item: T) => z.nullable(z.array(item))
 
 const dashboard = z.strictObject({

@@ -208,10 +208,7 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   })
 }
 
-/**
- * Lists the keys of the config file's `update` section that apply only to certain update strategies, each with those
- * strategies.
- */
+/** Maps each strategy-specific key in the config file's `update` section to the update strategies that accept it. */
 const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['command', ['script']],
   ['check', ['script', 'helper-script']],
@@ -398,8 +395,8 @@ function restoreTestsOf({
 }
 
 /**
- * Converts the `drills` section of the config file to settings. In a drill, `all` means every service with backups.
- * Other services are included only if they are named.
+ * Converts the config file's `drills` section (recovery rehearsals) to settings. In a drill, `all` means every service
+ * that has backups enabled. Other services must be listed by name.
  */
 function drillsOf(
   drills: RawCommon['drills'] = [],

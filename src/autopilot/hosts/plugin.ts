@@ -2,7 +2,10 @@ import {defined} from '../../domain/defined.js'
 import {runPlugin, TEMPORARY_GUEST} from '../programs/plugin.js'
 import type {FoundService, HostKind} from './kind.js'
 
-/** A host that only a plugin can access. The plugin lists services that it backs up as files, or the guests of a hypervisor. */
+/**
+ * A host that only a plugin can access. The plugin lists what can be backed up there: services with files, or a
+ * hypervisor's guests.
+ */
 export const plugin: HostKind = {
   prefix: 'plugin:',
   async find(pluginName, programs, pluginOf) {

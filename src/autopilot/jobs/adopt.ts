@@ -6,8 +6,9 @@ import {targetsOf, withExport, type Target} from '../settings/target.js'
 import {refreshTargets} from './scrub.js'
 
 /**
- * Accepts the disk or repository now found at a destination as the replacement for the previous one. Returns how many
- * backups it already has. Fails with `not-supported` for a Proxmox storage, which needs no such confirmation.
+ * Confirms that a destination's disk or repository was replaced on purpose, so that the new one can be used. Returns
+ * how many backups the new one already has. Fails with `not-supported` for a Proxmox storage, which needs no such
+ * confirmation.
  * @param name a destination in `backup.copies`; undefined for the primary one
  */
 export function adoptDestination(autopilot: Autopilot, name: string | undefined): Async<{readonly replicas: number}> {

@@ -31,7 +31,7 @@ export interface BackupOptions extends StoreOptions {
    * in a first backup. All checks still run.
    */
   readonly accept: boolean
-  /** Called after a run that has made the first backup of a service. */
+  /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
 }
 
@@ -148,8 +148,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // If this run was killed and resumed, it may already have stored its backup. Reuse that backup if it is complete,
-      // which is the case if its metadata lists its contents.
+      // If this run was killed and resumed, it might already have stored its backup. Reuse that backup if it is
+      // complete. Only a complete backup has a list of components in its metadata.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
@@ -246,9 +246,8 @@ function makeBackup(
 }
 
 /**
- * Refreshes the list of existing backups before a new backup, so that the new one is compared with its true
- * predecessor. If the primary destination is empty, for example on a new disk, also lists the copy destinations. Errors
- * are ignored.
+ * Refreshes the list of existing backups, so that the next backup is compared with the most recent one. If the primary
+ * destination is empty, for example on a new disk, also lists the backups at the copy destinations. Errors are ignored.
  */
 async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch})

@@ -32,14 +32,14 @@ export function knownBackups({catalog}: Autopilot, target: Target): Backup[] {
   })
 }
 
-/** Returns the newest recorded backup of a service at one destination that has no known fault. */
+/** Returns a service's newest usable backup at one destination, according to the local backup catalog. */
 export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Target): Receipt | undefined {
   return catalog.replicas(target).find((replica) => isUsable(assess(replica)))?.receipt
 }
 
 /**
- * True if the newest usable backup at a destination is verified, and was recently confirmed to still exist. A longer
- * gap is allowed for a disk that is deliberately disconnected.
+ * True if the newest usable backup at a destination is verified and was recently seen there. For a disk that is
+ * deliberately disconnected, the time limit is longer.
  */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
@@ -171,8 +171,8 @@ export function heldBackups(
 }
 
 /**
- * If a destination's folder or URL was changed within the last year, returns a hint that older backups may still exist
- * at the previous address.
+ * Returns a hint that older backups might still be at a destination's previous folder or URL. Returns undefined unless
+ * that address changed within the last year.
  */
 export function formerAddressHint({catalog, timing}: Autopilot, target: Target): string | undefined {
   const addresses = catalog.formerAddresses(target, timing.now() - YEAR_MS)
@@ -195,8 +195,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // The catalog lists no backups at this copy destination, which is normal on a new machine. Contact the destination
-  // only if the primary one may lack the newest backup.
+  // On a new machine, the local catalog knows no backups at this copy destination. Contact it only if the primary
+  // destination might lack the newest backup.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

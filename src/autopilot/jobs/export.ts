@@ -31,13 +31,11 @@ const DAILY_MS = 22 * 3_600_000
  * the bundle, so it catches up only in the next nightly run.
  */
 const GRACE_MS = 26 * 3_600_000
-/**
- * A recovery bundle's metadata has an entry with this name. The entry's `identity` field holds the bundle's checksum.
- */
+/** Name of the metadata entry that stores a recovery bundle's checksum, in its `identity` field. */
 const CONTENTS = 'recovery bundle'
 /**
- * A recovery bundle's metadata has an entry with this name. The entry's `identity` field lists the configured backup
- * copies, separated by spaces.
+ * Name of the metadata entry in which a recovery bundle lists the configured backup copies. The list is in the
+ * `identity` field, separated by spaces.
  */
 const COPIES = 'copies'
 
@@ -206,8 +204,8 @@ function checkKey({name}: Target): string {
 }
 
 /**
- * True if a Proxmox cluster is configured, and the destination has no intact export of its configuration from the last
- * day.
+ * True if a Proxmox cluster is configured, and the destination has no intact export of the cluster's configuration from
+ * the last day.
  */
 function isExportDue(autopilot: Autopilot, target: Target): boolean {
   if (!autopilot.settings.monitoring.cluster) return false
@@ -286,14 +284,15 @@ export function exportNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Reports failures to export the cluster's configuration, but only once the last export is too old. Short outages are
- * already reported by monitoring and backups.
+ * Reports a failed export of the cluster's configuration, but only if the last successful export is too old. Short
+ * cluster outages already cause monitoring and backup alerts.
  */
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // The cluster export is refused if backed-up guests are missing from the cluster, and that has its own warning. Do
-  // not advise exporting again here, because that would replace the recovery bundle that still lists those guests.
+  // The cluster's configuration is not exported while backed-up guests are missing from the cluster. A separate warning
+  // covers that case. Do not suggest a retry here, because a new export would replace the recovery bundle that still
+  // lists those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

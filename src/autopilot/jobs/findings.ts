@@ -25,8 +25,8 @@ import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
 /**
- * Records the problems that a check has found or resolved. Sends one alert for each new problem or notice, and one when
- * a problem is resolved.
+ * Records new and resolved backup problems. Sends an alert for each new problem or notice, and another when a problem
+ * is resolved.
  */
 export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
   const {catalog, state} = autopilot
@@ -92,8 +92,8 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
 }
 
 /**
- * Reports outdated backups and destinations that share a disk. Also handles the expiry of backups that were kept after
- * a data loss.
+ * Reports outdated backups, and reports destinations that share a disk. Also checks whether backups that were kept
+ * because of a data loss have expired.
  */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
@@ -175,7 +175,8 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${noun}` : `${damaged.length} damaged ${plural(noun)}`
-    // If only older backups are damaged, a new backup cannot fix that. The user has to acknowledge the problem instead.
+    // If the newest backup is intact, do not suggest making another one, because that would not repair the older,
+    // damaged backups.
     const isSuperseded = replicas[0]?.condition === 'intact'
     drafts.push({
       kind: 'replica-damaged',
@@ -207,8 +208,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // After a backup disk is replaced with an empty one, its first backup is not overdue right away. However, an existing
-  // alert about overdue backups stays open.
+  // Replacing a backup disk with an empty one does not raise an "overdue backup" alert right away. But if that alert is
+  // already open, keep it open.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
@@ -220,8 +221,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
-  // If the backups at the destination cannot be listed, report that error as the reason for the overdue backup. The
-  // error is more helpful than the status "not checked recently".
+  // If listing the destination's backups failed, show that error as the reason why the backup is overdue. It is more
+  // helpful than the status "not checked recently".
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
@@ -241,9 +242,9 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the backup destinations that may share a disk, because they have the same device number. Skips destinations
- * that were already reported for this. The caller must scan them again to confirm, because the device number of a
- * removed disk can be reused.
+ * Returns the backup destinations that have the same device number, and so might share a disk. Skips those that already
+ * have a shared-disk warning. The caller must rescan the destinations to confirm this, because a removed disk's device
+ * number can be reused.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))

@@ -30,7 +30,7 @@ const MONTH_MS = 30 * DAY_MS
 export interface DestinationForecast {
   readonly destination: string
   /**
-   * The most space that the backups will need at the destination. This includes one extra backup, because a new one is
+   * The peak space that the backups will need at the destination. This includes one extra backup, because a new one is
    * stored before the oldest is deleted. Absent if no size is known.
    */
   readonly neededBytes?: number
@@ -87,8 +87,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Archives do not record how much data changed between backups, but their copies in a restic repository do. Use those
-  // figures, except for the first copy, in which all data was new.
+  // Estimate the change between backups from their copies in restic repositories, because plain archives do not record
+  // it. Skip the first copy in each repository, in which all data was new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -233,8 +233,9 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
 }
 
 /**
- * Warns about destinations that are too small for all backups that retention will keep. To avoid repeated alerts, a new
- * warning is raised only after a service's first backup. Any later run can clear the warning.
+ * Warns about destinations that are too small for all the backups that the retention policy will keep. To avoid
+ * repeated alerts, a new warning is raised only right after a service's first backup. Any later run can clear the
+ * warning.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')

@@ -14,8 +14,8 @@ import {reportFindings} from './findings.js'
  */
 const DAILY_MS = 22 * 3_600_000
 /**
- * How long a destination counts as immutable after it has refused a test deletion. The test runs daily, so two
- * inconclusive tests in a row do not change that status.
+ * How long a destination counts as immutable after it has refused a test deletion. This is long enough for two daily
+ * tests in a row to be inconclusive.
  */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder, including backups')
@@ -40,8 +40,8 @@ interface Probes {
 /**
  * Tests whether the destinations configured as immutable really refuse deletions, and reports those that do not. Each
  * is normally tested once a day. Never fails.
- * @param isInteractive true to repeat a test on the same day if it was inconclusive, or if testing leaves no entry in
- * the server's log
+ * @param isInteractive true to test again on the same day. If the server logs the tests, only an inconclusive test is
+ * repeated.
  */
 export async function probeTargets(
   autopilot: Autopilot,

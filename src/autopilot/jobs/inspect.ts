@@ -31,7 +31,7 @@ export const CONTENT_FINDINGS = FINDING_KINDS.filter(
 )
 
 /**
- * How many backups or copies to try when loading the previous backup's file list. Each attempt may read a whole
+ * How many earlier backups or copies to try when looking for a readable file list. Each attempt might read a whole
  * archive.
  */
 const MAX_ATTEMPTS = 4
@@ -96,8 +96,8 @@ export function inspectBackup(
 }
 
 /**
- * Returns a fallback result for when the check for data loss crashes, so that the backup can still finish. Reported
- * problems stay open. The previous backup is kept, so that the next run can repeat the check.
+ * Returns the result to use if the data loss check crashes, so that the backup can still finish. Problems that were
+ * already reported stay open. The previous backup is kept from deletion, so that the next run can repeat the check.
  */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
@@ -147,8 +147,8 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Also try to read the file lists of damaged backups, because those lists are often intact. They are needed to notice
-  // that lost files are back, and to close the alert.
+  // Also try to read the file lists of damaged backups, because those lists are often intact. They are needed to detect
+  // that lost files have been restored, which closes the data loss alert.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
@@ -174,8 +174,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // Compare with the newest backup that was checked for data loss. An unchecked one, left by a killed run, may already
-  // lack the lost data.
+  // Compare the new backup with the newest one that was checked for data loss. A killed run can leave an unchecked
+  // backup, in which the data might already be missing.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

@@ -43,8 +43,8 @@ export async function maintainTarget(autopilot: Autopilot, updated: UpdatedTarge
 }
 
 /**
- * Verifies and prunes each repository that several services share, once at the end of a run. Returns the results by
- * `Target.name`. A service that another run has locked is skipped until its next backup.
+ * Verifies and prunes each shared repository once, at the end of a run. Returns the results by `Target.name`. If a
+ * service is locked by another run, the maintenance of its backups waits until its next backup.
  */
 export async function maintainPools(
   autopilot: Autopilot,
@@ -99,9 +99,9 @@ export async function reclaimSpace(autopilot: Autopilot, full: Target, destinati
 }
 
 /**
- * Returns the backups that retention would delete now.
+ * Returns the backups that the retention policy would delete now.
  * @param until time of the newest backup, in ms since 1970
- * @param planned backups that a dry run assumes to have been added
+ * @param planned in a dry run, the backups that a real run would have added
  */
 export function expiredAt(
   autopilot: Autopilot,

@@ -5,10 +5,9 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Reports a problem if the current credentials are not sufficient to restore a guest's newest backup, and clears it
- * once they are. Never fails.
- * An autopilot in its own container always checks its privileges. Other installations check only if a backup has
- * settings that only root may restore.
+ * Reports a problem while the current credentials cannot restore a guest's newest backup. Never fails.
+ * If the autopilot runs in its own container, its privileges are always checked. In other installations, they are
+ * checked only if a backup has settings that only root is allowed to restore.
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot

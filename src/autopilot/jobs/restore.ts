@@ -23,7 +23,7 @@ import type {Step} from '../state/state.js'
 import {openBackup} from './backups.js'
 import {servicesSharingFiles} from './overlap.js'
 
-/** How long a restored service may need to pass its health checks. */
+/** How long to wait for a restored service to pass its health checks. */
 const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
@@ -32,7 +32,7 @@ const CHECK_PAUSE_MS = 5000
  */
 export interface RestoreJob extends RestoreTarget {
   readonly from: Backup
-  /** Set if the caller runs the health checks later. */
+  /** Set to skip the health checks after the restore, because the caller runs them itself. */
   readonly skipsHealthCheck?: true
 }
 
@@ -95,16 +95,16 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     return state.transaction(() => {
       const same = this.begun(service, order)
       if (same !== undefined) {
-        // Update the recorded node, storage and bridge mapping, because the user may have corrected it since the last
-        // attempt.
+        // When resuming a recovery, save the target node, storages and bridges again, because the user might have
+        // corrected them since the last attempt.
         const recorded = this.unfinished(service).find(({run}) => run === same)?.order
         if (order.recovery !== undefined) state.setProgress(same, service.name, {...recorded, recovery: order.recovery})
         return same
       }
 
       const run = this.plan([service])
-      // An earlier, interrupted restore may have stopped the guest. Reuse its record of whether the guest was running,
-      // so that this restore starts the guest again.
+      // An earlier, interrupted restore might have stopped the guest. Carry over the power state that it recorded, so
+      // that a guest that was running is started again.
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
@@ -122,8 +122,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   }
 
   /**
-   * Keeps the original error message when a restore is interrupted. Unlike the generic message, it tells the user what
-   * state the data was left in.
+   * Keeps the restore's own error message after an interruption, because it tells the user what state the data was left
+   * in. The generic interruption message does not.
    */
   protected override interrupted(_name: string, failed: Failure): Failure {
     return {...failed, kind: 'interrupted'}

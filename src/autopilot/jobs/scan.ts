@@ -37,8 +37,8 @@ export interface ScanResult {
 }
 
 /**
- * Shares requests between services while their backups are listed. For example, a Proxmox storage is listed only once
- * for all guests.
+ * Lets several services share API requests when their backups are listed. For example, a Proxmox storage is listed only
+ * once for all guests.
  */
 export class ScanBatch {
   readonly #before: ReadonlyMap<string, readonly Replica[]>
@@ -53,8 +53,8 @@ export class ScanBatch {
   }
 
   /**
-   * Returns the backups that the state database knew for a service and destination before this batch of backup listings
-   * began. Returns undefined if the batch is too old or does not include them.
+   * Returns a service's backups at one destination, as recorded before the current round of backup scans began. Returns
+   * undefined if that round began too long ago or does not cover this service and destination.
    */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
@@ -167,9 +167,9 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 }
 
 /**
- * Corrects a list of backups for changes that other processes made while it was being fetched. They may have deleted
- * backups, or changed which ones are protected.
- * @param before the recorded backups from before the listing
+ * Corrects a list of backups that became outdated while it was being fetched. In that time, other processes might have
+ * deleted backups or changed their protection.
+ * @param before the recorded backups from before the list was fetched
  * @param after the recorded backups now
  */
 function withLaterChanges(listing: Listing, before: readonly Replica[], after: readonly Replica[]): Listing {
@@ -206,8 +206,8 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
 }
 
 /**
- * Handles backups that have disappeared from a destination. If that was expected, for example because of retention,
- * their records are removed. Otherwise they are recorded as missing until the user acknowledges that.
+ * Handles backups that have disappeared from a destination. If the deletion was expected, for example because of
+ * retention, their records are removed. Any other backup is recorded as missing until the user acknowledges the loss.
  */
 function recordDeletedReplicas(
   autopilot: Autopilot,
@@ -270,16 +270,16 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // If a backup's config file no longer exists, assume that it was renamed to the current one, and treat the backup as
-  // belonging to it. Do this only if the current config file had no backups of the service before.
+  // If the config file that a backup was made with no longer exists, assume that it was renamed to the current config
+  // file. Do not assume this if the current config file already had its own backups of the service.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 
 /**
- * Restores the reported problems and the list of backups to keep, using the metadata stored with the backups. This is
- * needed after the state database was lost or a run was killed.
- * @param adopted the backups that a listing has just discovered
+ * Rebuilds the records of reported problems and of backups that must not be deleted, from the metadata stored with the
+ * backups. This is needed after the state database was lost or a run was killed.
+ * @param adopted the backups that were just discovered at the destination
  * @param known the backups of the service that were already recorded
  */
 function recoverRecords(
@@ -289,8 +289,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Only consider backups whose metadata has a summary of reported problems. A backup on a Proxmox storage has none, so
-  // its problems must still be imported from its copy at another destination.
+  // Ignore backups whose metadata does not list the reported problems, such as backups on a Proxmox storage. That list
+  // must still be imported from a copy of the backup at another destination.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)

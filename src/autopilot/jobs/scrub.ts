@@ -22,14 +22,17 @@ import {ScanBatch, scanTarget} from './scan.js'
  */
 const DAILY_MS = 22 * 3_600_000
 const PARALLEL_SCANS = 4
-/** The most data that `status` verifies while the user waits: about two minutes of reading on a hard disk. */
+/**
+ * Maximum number of bytes that the `status` command verifies while the user waits. A hard disk reads this much in about
+ * two minutes.
+ */
 export const INTERACTIVE_BYTES = 2e10
 
 /**
  * Lists the backups at the given destinations, verifies those that are due, and updates the reported problems. Failures
  * are recorded instead of returned.
- * @param budgetBytes the most data to read in total. If set, routine re-verification is left to the next backup or the
- * daemon.
+ * @param budgetBytes the maximum number of bytes to read. If set, routine re-verification is left to the next backup or
+ * the daemon.
  */
 export async function refreshTargets(
   autopilot: Autopilot,
@@ -98,8 +101,8 @@ export function scrubTarget(
     }
 
     if (destination.isPooled) {
-      // A restic repository decides itself how much data to verify per day. Verifying any one of its backups triggers
-      // that daily check.
+      // A restic repository has its own daily verification quota. Verifying any one of its backups triggers that daily
+      // check.
       const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
       const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
       for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
@@ -129,7 +132,8 @@ function rereadWithinBudget(
     catalog
       .replicas(stored)
       .reduce((sum, replica) => sum + (assess(replica).condition === 'missing' ? 0 : replica.receipt.sizeBytes), 0)
-  // If the `read_back` setting is a size rather than a percentage, all services at a destination share that amount.
+  // The `read_back` setting limits how much backup data is verified. If it is a size rather than a percentage, all
+  // services at a destination share that amount.
   const sharing = readBack !== undefined && 'bytes' in readBack ? settings.services : []
   const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
   const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
@@ -174,8 +178,8 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // The catalog has no history for a backup made by another installation, so use only the result of this
-    // verification.
+    // A backup made by another installation has no recorded verification results, so judge it by the current result
+    // alone.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined

@@ -31,8 +31,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Detect monitored items, such as nodes and storages, that the cluster no longer listed in the latest query. Every
-    // query updates the API's own health result, so an item with an older result was missing.
+    // Detect monitored items, such as nodes and storages, that were missing from the latest cluster query. Such an item
+    // has an older health result than the cluster API, whose result is updated by every query.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)
@@ -47,8 +47,8 @@ export function currentHealth(
 }
 
 /**
- * Adds the problems of failed components, such as disks, to the health of their service. The service still works, but
- * its status must not be `ok`.
+ * Adds the problems of failed components, such as disks, to the health of their service. A service with a failed
+ * component must not be shown as `ok`, even if it still works.
  */
 function withComponentProblems(health: Health, all: readonly Health[]): Health {
   if (health.kind !== 'service' || health.problem !== undefined) return health

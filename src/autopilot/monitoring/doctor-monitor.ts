@@ -152,8 +152,8 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
 const needsStorages = (check: string): boolean => check === 'backups' || check === 'disks'
 
 /**
- * True if a `doctor` check could not see everything, because a node or storage is unreachable. Its earlier problems
- * must then not be reported as resolved.
+ * True if a `doctor` check was incomplete because a node or storage is unreachable. Problems that the check found
+ * earlier must then stay open.
  */
 function isHidden(check: string, found: readonly Finding[]): boolean {
   return found.some((finding) =>

@@ -38,7 +38,7 @@ const RETRY_MS = 2000
 const MUTE_GRACE_MS = 10 * 60_000
 
 interface ObserveOptions {
-  /** Maximum age of cached results for the cluster and the internet connection. */
+  /** How long the cluster check and the internet connection check can be served from the cache. */
   readonly maxAgeMs: number
   /** True to run the health checks of nodes and storages too, not only those of services. */
   readonly withCluster: boolean
@@ -139,15 +139,15 @@ export class Monitor {
         outbox.queue(alertFor(change, result))
     }
 
-    // Resolve the outage alert of any item that is healthy now, even if no health check saw it fail. The alert may have
-    // come from a backup or update that hit a short outage.
+    // Resolve the outage alert of anything that is healthy now, even if its health check never failed. A backup or
+    // update can also raise such an alert, during an outage too short for the health checks to notice.
     const open = new Set(state.messages.open('health').map(({name}) => name))
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-      // A user can mute a service until it recovers from an expected downtime. If that downtime still has not begun
-      // long afterwards, unmute the service.
+      // A user can mute a service before a planned downtime, until the service is back up. Unmute it if the downtime
+      // has not begun within a grace period.
       state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
     }
   }
@@ -166,7 +166,8 @@ export class Monitor {
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,
-      // A node is in maintenance while it is being upgraded. Its upgrade lock is matched by name, such as `node pve1`.
+      // A node counts as in maintenance while it is being upgraded. This is detected by a lock with the node's name,
+      // such as `node pve1`.
       inMaintenance: (subject) =>
         windows.some(({services}) => services?.some((name) => name === subject.name || isAbout(subject, name)) ?? true),
     }
@@ -239,8 +240,8 @@ export class Monitor {
     const uplink: Observation = {...UPLINK, event: DOWN, dependsOn: [], at, ...defined({problem})}
     return [
       ...observed,
-      // Report the health of the internet connection and the cluster only if it was just checked. Otherwise, a cached
-      // failure would be counted twice.
+      // Report the internet and cluster checks only if their results are new. Reporting a cached failure again would
+      // count it twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await this.folder()),
@@ -304,7 +305,7 @@ export class Monitor {
       ...(guestHealth?.dependsOn ?? []),
     ]
     const service = {...monitored('service', name), event: DOWN} as const
-    // If the cluster is unreachable, the guest's state is unknown, so the service's other health checks decide.
+    // If the cluster is unreachable, the guest's state is unknown, so rely on the service's other health checks.
     const isKnown = context.cluster?.isOk() === true || checks.length === 0
     const {clusterAt: at = this.autopilot.timing.now()} = context
     if (guestHealth?.problem !== undefined && isKnown)
@@ -430,7 +431,7 @@ export function withDependencies(
 
 const DOWN = 'service_down'
 
-/** Returns the node that a guest depends on, and a problem if the guest is not running. */
+/** Checks that a guest is running. Also returns the guest's node as a dependency. */
 function guestState(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,

@@ -44,7 +44,7 @@ export interface ClusterView {
   readonly hasHa: boolean
 }
 
-/** The state of the operating system of the node. */
+/** The state of a node's operating system. */
 export interface SystemView {
   /** The kernel's boot ID, which changes with every boot. */
   readonly bootId: string

@@ -68,7 +68,7 @@ export function killProcessGroup({pid}: ChildProcess, mark: string | undefined):
   if (pid === undefined) return
   kill(-pid)
   if (mark === undefined) return
-  // Search repeatedly, because a process may start another one before it is killed.
+  // Search for remaining child processes repeatedly, because one of them might start another before it is killed.
   for (let search = 0; search < MAX_SEARCHES; search++) {
     const left = processesWith(mark)
     if (left.length === 0) return

@@ -20,8 +20,8 @@ export function lookupWith(resolver: Pick<Resolver, 'resolve4' | 'resolve6'>, ho
 }
 
 /**
- * Returns a DNS lookup function for public host names only. Local names may need mDNS or a search domain, which it does
- * not support.
+ * Returns a DNS lookup function for public host names only. It does not support mDNS or search domains, which local
+ * names can require.
  */
 export async function publicLookup(signal: AbortSignal): Promise<LookupFunction> {
   const dns = await import('node:dns/promises')

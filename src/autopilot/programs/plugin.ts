@@ -81,7 +81,10 @@ export interface PluginCall<Keys extends z.core.$ZodShape> {
   readonly request: {readonly action: string}
   /** The keys that the plugin's JSON response may have, besides `error`. */
   readonly keys: Keys
-  /** Returns the bytes transferred so far. If set, the plugin times out only when this count stops growing. */
+  /**
+   * Returns the number of bytes transferred so far. If this callback is given, the plugin times out only when the
+   * number stops growing.
+   */
   readonly movedBytes?: () => number
 }
 

@@ -49,7 +49,9 @@ export interface Program {
   readonly stallMs?: number
   /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
   readonly cause?: RegExp
-  /** Runs the program without access to the terminal. An interruption reaches it as SIGINT, as Ctrl-C would. */
+  /**
+   * Runs the program without access to the terminal. If the autopilot is interrupted, it sends SIGINT to the program.
+   */
   readonly withoutTerminal?: boolean
 }
 
@@ -191,7 +193,7 @@ export class Programs {
     )
   }
 
-  /** Runs a function that can kill its own programs by calling `cancel`. Unlike `within`, it has no time limit. */
+  /** Runs `work` without a time limit. `work` can call `cancel` to kill the external programs that it has started. */
   async cancellable<T>(work: (programs: Programs, cancel: () => void) => PromiseLike<T>): Promise<T> {
     const cancelled = new AbortController()
     const cancel = (): void => cancelled.abort()
@@ -273,8 +275,8 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // Detect progress in two ways. The progress meters of a backup or restore work on every system. The process's own
-    // byte counters also work when no meter is running.
+    // A program counts as making progress if its own byte counters grow, or if the current backup or restore reports
+    // progress. The byte counters cover programs that run outside a backup or restore.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)

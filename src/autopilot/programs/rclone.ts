@@ -43,9 +43,9 @@ export async function rcloneConfig(
 }
 
 /**
- * The rclone remotes that a restic repository needs: its own, and those that it wraps, as `crypt`, `alias` and `union`
- * do. A remote is defined in rclone's config file, in variables or in the address
- * (https://rclone.org/docs/#config-file).
+ * The rclone remotes that a restic repository needs. These include the remotes that a wrapper such as `crypt`, `alias`
+ * or `union` refers to. A remote is defined in rclone's config file, in environment variables or in the repository
+ * address (https://rclone.org/docs/#config-file).
  */
 export class RcloneRemotes {
   /** The options of each rclone remote, by remote name. */
@@ -141,7 +141,7 @@ export class RcloneRemotes {
       (option) => options.get(option) ?? this.variables[flag(option)],
     )
     this.#add(remote)
-    // Strip the folder name that rclone's `combine` backend puts before each upstream.
+    // rclone's `combine` backend lists its remotes as `FOLDER=REMOTE`, so strip the folder name.
     for (const [word, quoted] of upstreams.matchAll(/"([^"]*)"|\S+/g))
       this.#add((quoted ?? word).replace(/^[^:=]*=/, ''))
   }

@@ -8,8 +8,8 @@ import type {Readable} from 'node:stream'
  */
 export const CHECKS_PER_LIMIT = 8
 /**
- * Minimum data rate that counts as progress. Below it, a program is only repeating a DNS lookup or keeping a connection
- * alive.
+ * Minimum data rate that counts as progress. A slower program is assumed to be stalled, and only repeating DNS lookups
+ * or sending keepalives.
  */
 export const MIN_BYTES_PER_SECOND = 32
 const MIN_TICKS_PER_SECOND = 0.8
@@ -35,8 +35,8 @@ export class StallWatch {
   isStalled = false
   #checks = 0
   /**
-   * The last time that the watched program made progress, as a count of stall checks. Also holds its I/O and CPU usage
-   * at that time.
+   * The number of the stall check at which the program last made progress, and the program's I/O and CPU usage at that
+   * check.
    */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
@@ -61,8 +61,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // If restic has not retried a request for a long time, the request must have succeeded in between. Restart its
-      // stall timeout in that case.
+      // If restic has not retried a failing request for a long time, assume that it succeeded. A new failure of the
+      // same request then starts a new timeout.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -115,8 +115,8 @@ interface Counted {
 }
 
 /**
- * Counts the bytes that a child process prints, because Bun does not. Stall detection subtracts them from the process's
- * I/O, so that printing status lines does not count as progress.
+ * Counts the bytes that a child process prints, because the Bun runtime does not count them. Stall detection needs this
+ * number, so that it does not mistake status output for progress.
  */
 export function countOutput(pipe: Counted & Readable): void {
   // Unlike `on`, `prependListener` does not switch the stream to flowing mode.

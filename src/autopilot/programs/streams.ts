@@ -14,7 +14,10 @@ export async function sha256Of(chunks: Chunks): Promise<string> {
   return hash.digest('hex')
 }
 
-/** Splits a stream at a separator, with one character per byte (latin1). Throws if the last record is incomplete or endless. */
+/**
+ * Splits a stream into records at a separator, and decodes them as latin1. Throws if a record is too long, or if the
+ * last one is incomplete.
+ */
 export async function* splitRecords(chunks: Chunks, separator: string): AsyncGenerator<string, undefined> {
   let rest = ''
   for await (const chunk of chunks) {

@@ -2,7 +2,10 @@ import {dictionary} from '../../domain/dictionary.js'
 import type {Chunks} from './streams.js'
 
 export const BLOCK = 512
-/** Limits the memory that a hostile archive can claim with long names and pax records. */
+/**
+ * Maximum size of a tar entry's headers. Without it, a malicious archive could exhaust memory with long names and pax
+ * records.
+ */
 const MAX_HEADER_BYTES = 2 ** 23
 const NAME_BYTES = 100
 const SIZE_OFFSET = 124
@@ -11,7 +14,7 @@ const TYPE_OFFSET = 156
 const EMPTY_BLOCK = Buffer.alloc(BLOCK)
 const NO_BYTES = Buffer.alloc(0)
 
-/** The tar entry types that have no contents, whatever size their header claims, by type flag. */
+/** Maps type flags to the tar entry types that never have contents. The size in their headers is ignored. */
 const TYPES_WITHOUT_CONTENTS = dictionary<string>({
   1: 'link',
   2: 'symlink',
@@ -302,8 +305,8 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
   // that are long or not ASCII.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Truncate the sparse file's placeholder name to a fixed length. Otherwise, the length of a long name would depend on
-  // how many digits tar's process ID had.
+  // Truncate the placeholder name that tar gives a sparse file to a fixed length. Without this, the length of a long
+  // name would vary with the number of digits in tar's process ID.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),
@@ -334,7 +337,7 @@ export function withRecords(blocks: Buffer, records: Readonly<Record<string, str
 function paxRecord(key: string, value: string): Buffer {
   const text = ` ${key}=${value}\n`
   const bytes = Buffer.byteLength(text)
-  // The length prefix of a pax record counts its own digits.
+  // A pax record starts with its length, which includes the digits of the length itself.
   const digits = String(bytes + String(bytes).length).length
   return Buffer.from(`${bytes + digits}${text}`)
 }

@@ -8,8 +8,8 @@ export interface Subtree {
   /** Absolute path of the file or folder to extract from the backup. */
   readonly path: string
   /**
-   * Hard links in the selected folder whose data the tar archive stores under a path outside that folder. If several
-   * links point to the same file, listing one is enough.
+   * Hard links that point from the folder being extracted to a file outside it. The tar archive stores their data under
+   * the outside path. One link per file is enough.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }

@@ -7,8 +7,8 @@ import {padded, TarSplitter, type TarHeader} from './tar-format.js'
 export const ATTRIBUTES = ['--acls', '--xattrs', '--xattrs-include=*', '--numeric-owner']
 
 /**
- * Makes tar's output reproducible. By default, pax headers contain access times, and older versions add their process
- * ID and the current time.
+ * Makes tar's output reproducible. By default, tar writes access times into pax headers, and old tar versions also
+ * write their process ID and the current time.
  */
 const REPRODUCIBLE = '--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,delete=atime,delete=ctime'
 
@@ -16,8 +16,8 @@ const REPRODUCIBLE = '--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,d
 export const TAR_ACCEPTED = [0, 1]
 
 /**
- * Temporary files created for a backup, such as database dumps. `folder + path` is stored as `path`, and exclude
- * patterns do not apply.
+ * Temporary files created for a backup, such as database dumps. They are archived under their paths relative to
+ * `folder`. Exclude patterns do not apply to them.
  */
 export interface StagedFiles {
   readonly folder: string
@@ -73,7 +73,8 @@ function withoutPrefix(folder: string): string {
 export function listingProgram(selection: Selection, files: readonly string[], root = '/'): Program {
   const options = ['--create', '--file=/dev/null', '--verbose', '--quoting-style=literal']
   const names = files.map((file) => relative(file))
-  // Put the exclude patterns before `--no-recursion`, or they would no longer match the contents of a folder.
+  // Pass the exclude patterns to tar before `--no-recursion`. After that option, a pattern that matches a folder would
+  // not exclude its contents.
   const args = [...options, `--directory=${root}`, ...exclusions(selection, []), '--no-recursion']
   return {command: 'tar', host: selection.host, args: [...args, '--', ...names]}
 }
@@ -185,7 +186,10 @@ export class TarListing {
   files = 0
   bytes = 0
 
-  /** @param onData called with the contents of each file before the file is listed. Holes are passed as zeros. */
+  /**
+   * @param onData called with the contents of each file, before `onFile`. The holes of sparse files are passed as
+   * zeros.
+   */
   constructor(
     private readonly onFile: (file: ArchivedFile) => Promise<void> | void,
     private readonly onData: (data: Uint8Array) => void = () => {},
@@ -274,7 +278,7 @@ export async function listTar(chunks: Chunks, onFile: (file: ArchivedFile) => vo
   await listing.end()
 }
 
-/** An archive ends with two empty blocks. */
+/** A tar archive ends with two empty 512-byte blocks. */
 const END_BYTES = 1024
 const ZEROS = new Uint8Array(65_536)
 

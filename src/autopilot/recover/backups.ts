@@ -68,8 +68,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // If the newest backup was made with another config file, the state database does not know its reported problems.
-    // Read them from the backup's metadata.
+    // If the newest backup was made with another config file, the problems found in that backup are not in the state
+    // database. Read them from the backup's metadata.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),
@@ -87,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if a backup belongs to a different guest than the service's, judging by its VMID. The service name in the
- * backup's notes is not proof, because anyone who can make backups can set it.
+ * True if a backup's VMID shows that it is not a backup of the service's guest. The service name in the backup's notes
+ * proves nothing, because anyone who can make backups can set it.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (
@@ -99,7 +99,10 @@ function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined
   )
 }
 
-/** Returns the command that restores a backup over the present data of a service; by default, the newest. */
+/**
+ * Returns the command that restores a backup in place, overwriting the service's data. The default is the newest
+ * backup.
+ */
 export function restoreCommand(service: string, backup?: string): string {
   const choice = backup === undefined ? [] : ['--backup', backup]
   return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', ...choice])

@@ -49,8 +49,8 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // In `--map OLD=NEW`, NEW may also be a storage or bridge of the lost cluster, because the recovery may recreate
-      // it.
+      // In `--map OLD=NEW`, NEW can also name a storage or bridge of the lost cluster, because the recovery might
+      // recreate it.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

@@ -53,8 +53,8 @@ export function planWithGuests(
         continue
       }
 
-      // A recovery rehearsal assumes that all guests are lost. So check that a guest could be restored even if it still
-      // exists.
+      // A recovery rehearsal assumes that all guests are lost, so also check that the guests that still exist could be
+      // restored.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)

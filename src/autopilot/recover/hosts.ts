@@ -65,8 +65,8 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // This recovery may already have restored another service's data into one of the folders. That data is not a
-  // conflict, but anything else in the folder is.
+  // A folder to restore might contain data that this recovery has already restored for another service. Only the
+  // folder's other contents count as a conflict.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))

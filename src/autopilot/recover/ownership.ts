@@ -25,7 +25,7 @@ export interface RecoveryAttempt {
   readonly since: number
 }
 
-/** A guest that a recovery has restored, and that is the host of a service. */
+/** A restored guest in which a service runs. */
 export interface RecoveredHost {
   readonly guest: string
   /**
@@ -44,9 +44,9 @@ export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: num
 }
 
 /**
- * If a service runs inside a guest that was restored, returns that guest. Also returns whether the recovery may
- * overwrite the service's files there. That is allowed for an hour after the guest became usable, or until a recovery
- * ends with nothing left to retry for the service.
+ * Returns the restored guest in which a service runs, if there is one. The result also says whether the recovery is
+ * allowed to overwrite the service's files in that guest. It is allowed for an hour after the guest became usable, or
+ * until a recovery ends with nothing left to retry for the service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,
@@ -70,8 +70,8 @@ export function recoveredHost(
 }
 
 /**
- * Records when a restored guest is first started, because its data can change only from then on. It may have stayed
- * stopped for hours while other guests were restored.
+ * Records the time at which a restored guest is first started, because its data cannot change before then. The guest
+ * might stay stopped for hours while other guests are restored.
  */
 export async function recordFirstStart(
   {state, timing}: Autopilot,

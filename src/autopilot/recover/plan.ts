@@ -26,8 +26,8 @@ export interface Planning {
   readonly bundle: Bundle
   readonly request: RecoveryRequest
   /**
-   * True to plan a rehearsal, which assumes that all guests and files are lost. A rehearsal that starts from a copy
-   * destination assumes that the primary destination is lost too.
+   * True to plan only a rehearsal of the recovery, which assumes that all guests and files are lost. If it restores
+   * from a secondary backup destination, it assumes that the primary one is lost too.
    */
   readonly isRehearsal?: boolean
   /**
@@ -258,8 +258,8 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
-    // Give all backups from the same run the same time, so that their order within that run does not affect the order
-    // of recovery.
+    // Treat all backups from one backup run as equally old, so that their order in that run does not affect the order
+    // in which services are recovered.
     return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
   }
   const names = services

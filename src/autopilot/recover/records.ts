@@ -8,8 +8,8 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
 }
 
 /**
- * Returns the saved plan of a recovery, including any changes to its guests that were made after restoring the storages
- * and bridges.
+ * Returns the saved plan of a recovery, with the latest placement of its guests. The placement can change after the
+ * cluster's storages and bridges are restored.
  */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const plan = recordedPlan(state, run)!
@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * Checks that an earlier recovery of the service, if any, used the same `--before` time as this one. With a different
- * time, it may have restored a backup that an intruder forged.
+ * Returns false if an earlier recovery of the service used a different break-in time (`--before`). That recovery might
+ * have restored a backup forged by the intruder.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)

@@ -22,7 +22,7 @@ import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js
 import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 
-/** How long a guest that was just started may need until it accepts SSH connections. */
+/** How long to wait for a newly started guest to accept SSH connections. */
 const BOOT_MS = 120_000
 const BOOT_PAUSE_MS = 5000
 const KEPT: StepResult = {
@@ -72,10 +72,10 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Checks that restoring a service would not overwrite existing data on its host, and fails with `refused` if it would.
- * Data that this recovery wrote is ignored. Returns a finished result if the service needs no restore, for example
- * because its guest was restored with newer files.
- * @param hasBegun true if the existing data may come from an earlier attempt at this restore
+ * Fails with `refused` if restoring a service would overwrite existing data on its host. Data written by this recovery
+ * does not count. If the service needs no restore, returns the result to report. This happens, for example, if its
+ * guest was restored with newer files.
+ * @param hasBegun true if the existing data might come from an earlier attempt at this restore
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
   const {autopilot, plan, service} = work
@@ -106,8 +106,8 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
 }
 
 /**
- * Returns the other services on the same host that the current recovery run has restored. Services restored by earlier
- * runs are left out, because their data may have changed since.
+ * Returns the other services that this recovery run has restored on the given service's host. Services restored by
+ * earlier runs are left out, because their data might have changed since then.
  */
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
@@ -122,8 +122,8 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
 }
 
 /**
- * Returns a note for each service whose restored files were overwritten with older ones. This can happen if two
- * services share a folder, and `depends_on` makes the one with the older backup restore last.
+ * Returns a note for each service whose restored files were overwritten by another service's older backup. This can
+ * happen if the two services share a folder, and their dependencies force the older backup to be restored last.
  */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
@@ -165,8 +165,8 @@ async function restoreFrom(
   const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
-    // If the restore was interrupted, request it again. That resumes it with the current node, storage and bridge
-    // mapping.
+    // If the restore was interrupted, request it again, so that it resumes with the node, storages and bridges in the
+    // current recovery plan.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
     state.setProgress(run, restoreStep(name), {restoreRun: id})
     return id

@@ -73,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Records a recovery step that ends with an error as failed, because later steps need a definite outcome. Only an
-   * interrupted step is recorded as unknown. Running the recovery again retries the failed steps.
+   * Decides how a recovery step's error is recorded. An interruption counts as unknown. Every other error counts as
+   * failed, because later steps need a definite outcome. Running the recovery again retries the failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'

@@ -68,8 +68,8 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
 }
 
 /**
- * True if a restored non-Proxmox guest should be started. The recovery bundle does not record whether it was running,
- * so it is started if it has health checks.
+ * True if a restored non-Proxmox guest should be started, which is the case if it has health checks. The recovery
+ * bundle does not record whether such a guest was running before the disaster.
  */
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
@@ -77,8 +77,8 @@ function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
 }
 
 /**
- * True if the recovery left a guest unchanged because it already existed. The restore step's result is checked as well
- * as the plan, because the guest's host may have been offline during planning.
+ * True if the recovery left a guest unchanged because it already existed. The recovery plan does not show this if the
+ * guest's host was offline during planning, so the result of the restore step is checked too.
  */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
   return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true
@@ -91,8 +91,8 @@ function startGuest({autopilot, planned, service}: ServiceWork): Async<void> {
     await recordFirstStart(autopilot, pve, service, guest)
     const options = autopilot.installation.waitOptions(STARTUP_MS)
     const started = await pve.service(PowerService).power('start', guest, {}, options)
-    // Ignore a failed start if the guest is running anyway. An interrupted attempt or the HA manager may have started
-    // it at the same time.
+    // Ignore a start error if the guest is running anyway. An interrupted recovery or Proxmox high availability might
+    // have started it at the same time.
     if (started.isErr() && (yield* pve.repository(GuestRepository).status(guest)) !== 'running') yield* started
     return ok()
   })
@@ -112,8 +112,8 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   const {settings, signal, timing} = autopilot
   const checks = settings.monitoring.services.find(({name}) => name === planned.name)
   if (checks === undefined || !isChecked(checks)) return ok({message: 'the service has no health check'})
-  // Ask for the guest's status directly. Monitoring uses the cluster's list of guests, which shows a start up to ten
-  // seconds late.
+  // Query the guest's status directly. Monitoring uses the cluster's guest list, which can take ten seconds to show a
+  // started guest as running.
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {

@@ -44,8 +44,8 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapp
           ...(password !== undefined && {password: new Secret(password)}),
           ...(encryptionKey !== undefined && {'encryption-key': new Secret(encryptionKey)}),
         })
-      // If the new Proxmox VE release rejects one of the storage's old options, add it without them, so that its
-      // backups can be reached. The recovery report lists the difference.
+      // If the new Proxmox VE release rejects the storage's old options, add the storage without them, so that its
+      // backups are accessible. The recovery report lists the difference.
       const added = await add(exportedOptions(settings)).orElse(() => add({}))
       if (added.isErr()) notes.push({subject: `storage ${storage}`, message: added.error.message})
     }

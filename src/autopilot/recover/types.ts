@@ -31,7 +31,8 @@ export interface PlannedService {
    */
   readonly isLate?: true
   /**
-   * The run ID of this service's restore in an earlier recovery. That restore is resumed instead of starting a new one.
+   * The run ID of the restore that an earlier recovery started for this service. That restore is resumed instead of
+   * starting a new one.
    */
   readonly restoreRun?: string
 }
@@ -69,7 +70,10 @@ export interface StepResult {
   readonly isKept?: true
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number
-  /** Path of the installed config file. Set only if the files that it refers to were installed too. */
+  /**
+   * The path at which the recovery installed the config file. Absent unless all files that the config refers to were
+   * installed too.
+   */
   readonly installedFile?: string
   /** Set if the service was started and its health checks passed. */
   readonly isHealthy?: true

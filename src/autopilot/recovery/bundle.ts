@@ -66,6 +66,6 @@ export interface Bundle {
   readonly lacks: readonly string[]
   /** The API endpoints and SSH settings of the lost cluster, without credentials. */
   readonly context?: {readonly endpoints: readonly string[]; readonly ssh?: SshSettings}
-  /** Set if the autopilot ran in the container that `deploy` creates. */
+  /** Set if the autopilot ran in its own container, created by the `autopilot deploy` command. */
   readonly deployment?: {readonly vmid: number; readonly node: string}
 }

@@ -11,7 +11,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import {isInCluster} from '../settings/target.js'
 
-/** Where the guests, disks and backups of the Proxmox VE cluster are. */
+/** The locations of the guests, disks and backups in the Proxmox VE cluster. */
 export interface ClusterMap {
   readonly nodes: readonly string[]
   readonly guests: readonly Guest[]
@@ -31,8 +31,8 @@ interface GuestConfig {
 export const NO_CLUSTER: ClusterMap = {nodes: [], guests: [], storages: [], backups: new Map(), configs: new Map()}
 
 /**
- * Reads where the cluster's guests, disks and backups are. Returns an empty map if no cluster is configured. Fails if
- * the API cannot be reached.
+ * Reads the locations of the cluster's guests, disks and backups. Returns an empty map if no cluster is configured.
+ * Fails if the API cannot be reached.
  */
 export function readClusterMap(autopilot: Autopilot): Async<ClusterMap> {
   return safeTry(async function* () {

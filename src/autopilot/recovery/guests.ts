@@ -12,12 +12,12 @@ import type {BundledGuest} from './bundle.js'
 
 const READS = 4
 
-/** The last known facts about a guest, with the ID of the backup from which its configuration was read. */
+/** The cached description of a guest. `volume` identifies the backup from which the guest's configuration was read. */
 type CachedGuest = BundledGuest & {readonly volume?: string}
 
 /**
- * Describes the backed-up guests for the recovery bundle. If a guest is missing or its node is offline, its last known
- * description is used, because that is when a recovery is most likely. Fails if the cluster is unreachable.
+ * Describes the backed-up guests for the recovery bundle. A guest that is missing or on an offline node keeps its last
+ * known description, because it is likely to need recovery. Fails if the cluster is unreachable.
  * @param withConfigs also read the guest configuration from each new backup
  */
 export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async<BundledGuest[]> {
@@ -45,7 +45,8 @@ export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async
       const newest = withConfigs ? newestIntact(autopilot, primaryTarget(settings, service))?.id : undefined
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)
-        // Remove the hash of the cloud-init password, which is a secret. A restore takes it from the backup.
+        // Mask the cloud-init password hash in the saved guest configuration, because it is a secret. A restore gets
+        // the hash from the backup instead.
         if (text.isOk())
           known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
       }

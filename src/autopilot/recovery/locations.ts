@@ -96,10 +96,10 @@ export class Locations {
   }
 
   /**
-   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The result
-   * also covers the filesystem on which the copies were last seen. This matters if a USB disk is not mounted, because
-   * its copies then end up on the system disk.
-   * @param implied the location that the destination's address implies
+   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The
+   * location also includes the filesystem on which the copies were last seen. For example, copies meant for an
+   * unmounted USB disk can end up on the system disk.
+   * @param implied the location derived from the destination's address
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
     const declared = destination.location === undefined ? implied : this.#ofName(destination.location)
@@ -143,8 +143,8 @@ export class Locations {
   }
 
   /**
-   * If a machine is itself a guest, such as a virtual NAS, adds its node and storages to its location. Losing any of
-   * them means losing the machine.
+   * If a machine is itself a guest, such as a virtual NAS, records that it depends on its node and storages. Losing any
+   * of them means losing the machine.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster

@@ -103,7 +103,10 @@ export async function currentKits(autopilot: Autopilot): Promise<PrintedKit[]> {
   return kits
 }
 
-/** Returns the names of the storages whose encryption key is in no recovery kit, so that only the nodes may have it. */
+/**
+ * Returns the names of the storages whose encryption key is not in any recovery kit. Such a key might exist only on the
+ * nodes.
+ */
 export function unprintedKeys({state}: Autopilot, storages: readonly StorageDefinition[]): string[] {
   return storages.flatMap(({options: {'encryption-key': key}, storage}) =>
     key === undefined || state.rootId(`${PRINTED} ${storage}`) === String(key) ? [] : storage,

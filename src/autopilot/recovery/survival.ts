@@ -33,9 +33,10 @@ export class Survival {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Predicts for each service whether it or a backup would survive the loss of `lost`. Fails with `not-found` if
-   * nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
-   * @param lost `home`, `this-computer`, `compromised`, or the name of a node, a host, a storage or a destination
+   * Predicts, for each service, whether the service or one of its backups would survive a disaster. Fails with
+   * `not-found` if nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
+   * @param lost what the disaster destroys: `home`, `this-computer`, `compromised`, or the name of a node, host,
+   * storage or destination
    */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
     return this.#after(services, lost, await readClusterMap(this.autopilot))
@@ -57,8 +58,8 @@ export class Survival {
     )
     if (cluster.isErr() && services.some((service) => isInCluster(service))) return general
 
-    // Look up where the services and their backups are located only once, and reuse that for each remaining disaster
-    // scenario. Every lookup reads the state database.
+    // Look up the locations of services and backups once for all remaining disaster scenarios, because every lookup
+    // reads the state database.
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
     const unprinted = await unprintedPasswords(this.autopilot)
     const placements = services.map((service) => this.#placement(service, locations, unprinted))
@@ -78,7 +79,8 @@ export class Survival {
     lost: string,
     cluster: Result<ClusterMap, Failure>,
   ): Promise<Result<readonly Survivor[], Failure>> {
-    // Use the cluster's layout even for file backups, because their destination may be a share on one of its guests.
+    // Use the cluster's layout even for file backups, because they might be stored on a network share that a guest
+    // provides.
     const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
@@ -101,7 +103,10 @@ export class Survival {
     return ok(placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now())))
   }
 
-  /** Returns the services that would be lost together with all their backups, and the machine or storage that they share. */
+  /**
+   * Returns the services that one failure would destroy together with all their backups. Each result names the machine
+   * or storage that is the single point of failure.
+   */
   async unprotected(services: readonly ServiceSettings[]): Promise<{service: string; lost: string}[]> {
     const locations = await this.#locations()
     return services.flatMap((service) => {
@@ -132,8 +137,8 @@ export class Survival {
   }
 
   /**
-   * Returns where a service's backups will be stored, for a service that has none yet. Returns an empty list if copies
-   * are configured, because the backups will then be in several locations.
+   * Returns the planned backup location of a service that has no backups yet. Returns an empty list if backup copies
+   * are configured, because there will then be several locations.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
@@ -145,7 +150,7 @@ export class Survival {
 
   /**
    * Returns the physical locations of a service and of its backups.
-   * @param unprinted the destinations whose passwords may be only on this machine
+   * @param unprinted the destinations that no printed recovery kit can unlock
    */
   #placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
     const targets = targetsOf(this.autopilot.settings, service)
@@ -172,8 +177,8 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // Unless a storage's encryption key is in a printed recovery kit, it exists only on the cluster's nodes. Every
-      // node has it, so losing one node loses the key only in a single-node cluster.
+      // A storage's encryption key exists only on the cluster's nodes, unless it is in a printed recovery kit. Every
+      // node has a copy, so a single node failure destroys the key only in a one-node cluster.
       if (unprintedKeys(autopilot, storages).includes(storage))
         keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
     }
@@ -215,8 +220,8 @@ function knownNames(placements: readonly Placement[]): string[] {
 }
 
 /**
- * Returns everything that is lost together with a location. Losing a storage means losing its server. If this machine
- * is a cluster node, losing it means losing that node.
+ * Returns everything that is lost together with a machine or storage. A lost storage includes its server. If the local
+ * machine is lost and is a cluster node, that node is included.
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === THIS_MACHINE) return [lost, ...ownNodes]

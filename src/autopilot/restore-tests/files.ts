@@ -96,8 +96,8 @@ function restoreAndCompare({autopilot, backup, open, service}: RunningTest, fold
         // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
         .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
     )
-    // Make the restored files readable, unless running as root, which can read them anyway. Some containers refuse to
-    // start if file modes have changed.
+    // Make the restored files readable for the current user. Skip this for root, which can read them anyway, because
+    // some containers refuse to start if their file modes have changed.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
     return compareFiles(yield* readFileList(autopilot, service, backup), folder)

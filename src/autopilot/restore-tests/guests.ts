@@ -109,8 +109,8 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
 }
 
 /**
- * True if the previous restore test found no failed systemd units. If the original guest cannot be inspected, this is
- * used to decide whether failed units in the test guest are new.
+ * True if the previous restore test found no failed systemd units. This shows whether failed units in the test guest
+ * are new, when the original guest cannot be inspected for comparison.
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}

@@ -11,7 +11,7 @@ export const createdSchema = z.object({
 })
 export type CreatedContainer = z.infer<typeof createdSchema>
 
-/** The fields of `HostConfig` that give a container access to its host unless they are empty. */
+/** The fields of Docker's `HostConfig` that must be empty, because they would give a container access to its host. */
 const MUST_BE_EMPTY = [
   'CgroupParent',
   'DeviceCgroupRules',

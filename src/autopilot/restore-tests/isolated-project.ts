@@ -34,8 +34,8 @@ export interface IsolatedProject {
 }
 
 /**
- * The Compose keys that are copied to a test container, because they only act inside the container or restrict it. Keys
- * that are not handled in this module are dropped.
+ * The Compose keys that a restore test copies unchanged, because they give a container no access to the host. Unknown
+ * keys are dropped.
  */
 const KEPT_KEYS = [
   'cap_drop',
@@ -94,8 +94,8 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // All test containers share the network namespace of one of them. That container must keep running, so it cannot be a
-  // one-off job. Any jobs that it depends on run without a network.
+  // All containers of a restore test share one container's network namespace. That container must keep running, so it
+  // cannot be a one-off job. One-off jobs that must finish before it starts get no network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
@@ -113,8 +113,8 @@ export function isolatedProject(project: string, services: readonly TestService[
       service === owner || needs(owner).includes(service)
         ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
         : {
-            // Use `container:` instead of `service:` for the network mode. Compose 1 would connect to the default
-            // network if that service has not started yet.
+            // Set the network mode to `container:NAME`. With `service:NAME`, Compose v1 would connect to the default
+            // network if the named service has not started yet.
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }
@@ -184,8 +184,8 @@ function portConflict(services: readonly TestService[]): string | undefined {
   const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
   const users = new Map<number, string>()
   for (const service of services.filter(({isJob}) => !isJob)) {
-    // A worker or cron container often uses the same image as the server without listening on its ports, so that is not
-    // a port conflict.
+    // A worker or cron container often uses the same image as the application's server, but does not listen on the
+    // image's ports. Do not count that as a port conflict.
     const isWorker =
       hasOwnCommand(service) && services.some((other) => other.image === service.image && !hasOwnCommand(other))
     const published = portsOf(service.config).map(([, inside]) => inside)

@@ -38,9 +38,8 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // If one mounted folder lies inside another, writable one, a test container could replace it with a symbolic link
-    // to any path on the host. To prevent that, mount a hard-linked copy of the inner folder, kept outside the writable
-    // one.
+    // If a mounted folder lies inside a writable mount, a test container could replace the folder with a symbolic link
+    // to any host path. To prevent that, mount a hard-linked copy of the folder from outside the writable mount.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -67,7 +66,7 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Skip a restored database directory if it lies inside another, more deeply nested mount of the container.
+      // Do not mount a restored database directory if a more specific mount of the container covers its path.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
     if (found.length === 0) warn(`${service.name} is tested without ${source}, which is not in the backup`)

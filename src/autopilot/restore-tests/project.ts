@@ -110,8 +110,8 @@ export function tryProject(
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
       return result.map((passed) => ({passed}))
-    // If a container was denied a Linux capability that it requests, it may have failed for that reason. Do not blame
-    // the backup then.
+    // A restore test denies containers extra Linux capabilities. If a container requested one, that might be why the
+    // test failed, so do not blame the backup.
     const withheld = extraCapabilities(deprived).join(', ')
     return ok({
       notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld} (Linux capabilities)`,
@@ -129,7 +129,7 @@ function obstacleOf(service: RecordedService): string | undefined {
     : `${name} mounts ${unknown.destination} from its host, and the backup does not contain it`
 }
 
-/** Creates the containers, and starts them only if Docker confirms that they are isolated. */
+/** Creates the containers for a restore test, and starts them only if Docker confirms that they are isolated. */
 function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, programs: Programs): Async<void> {
   const {name, services} = sandbox
   const daemon = {host: undefined, programs}
@@ -170,8 +170,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // Use the original configuration to tell long-running servers from one-off jobs. The test containers cannot be used
-  // for this, because the test changes their ports and restart policies.
+  // Use the original container definitions to distinguish long-running servers from one-off jobs. The restore test
+  // changes the ports and restart policies of its own containers, so those would be misleading.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(

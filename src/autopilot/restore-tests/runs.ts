@@ -21,7 +21,7 @@ export interface RestoreTestResult extends TestProof {
   readonly service: string
   readonly run: string
   readonly backup: string
-  /** Name of the destination, if a copy was tested. */
+  /** The destination that stores the tested backup. Set only if the restore test used a backup copy. */
   readonly place?: string
   /** Seconds from the start of the restore until all checks passed. */
   readonly seconds: number
@@ -99,8 +99,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // Which backup is tested depends on the number of recorded restore tests. A real test is already recorded when it
-    // chooses, so add one here to make the preview choose the same backup.
+    // The number of recorded restore tests determines which backup is tested. A real test counts itself, so the preview
+    // adds one to choose the same backup.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
@@ -199,8 +199,8 @@ function isObstacle(failed: Failure): boolean {
 }
 
 /**
- * Chooses the backup for a service's nth restore test. When it is the turn of a backup copy, the copy destinations are
- * used in rotation.
+ * Chooses the backup for a service's nth restore test. Some tests use a backup copy instead of the original, and these
+ * rotate through the copy destinations.
  */
 function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: number): Async<Backup> {
   return safeTry(async function* () {
@@ -213,8 +213,8 @@ function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: nu
 }
 
 /**
- * Returns the copy destinations that can be used for restore tests. For a guest, those that would require uploading its
- * entire backup to the hypervisor are left out.
+ * Returns the copy destinations that can be used for restore tests. For a guest, it skips any destination from which
+ * the backup would first have to be uploaded to the hypervisor.
  */
 async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<Target[]> {
   const targets = copyTargets(settings, [service])

@@ -24,7 +24,10 @@ export interface RunningTest extends BackupData {
 export interface TestProof {
   /** The names of the checks that passed. */
   readonly checks: readonly string[]
-  /** Set if containers were not started, or a database was not checked. The warnings say why. */
+  /**
+   * Set if the restore test was partial: some containers were not started, or a database was not checked. The test's
+   * warnings say why.
+   */
   readonly partial?: true
 }
 

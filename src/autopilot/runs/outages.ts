@@ -7,8 +7,8 @@ import {isUnreachableFailure} from '../settings/run.js'
 import type {Step} from '../state/state.js'
 
 /**
- * If a run step failed because of an outage, returns the alert for that outage. It can be an outage of the cluster API,
- * the quorum, a node or a required service.
+ * If a step of a run failed because of an outage, returns the alert for that outage. This covers outages of the cluster
+ * API, a node or a required service, and loss of quorum.
  */
 export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, kind, message, node, reason} = result
@@ -25,9 +25,9 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the name of the outage that made a step of a run fail, such as `node pve2`. The outage is taken from the
- * step's result, or from the health checks of its service and storage. Health checks are used only if the step could
- * not reach something or its outcome is unknown, so that a full disk is never blamed on an outage.
+ * Returns the name of the outage that caused a step of a run to fail, such as `node pve2`. It first looks at the step's
+ * error. If that is a connection error, or the outcome is unknown, it also looks at the health checks of the step's
+ * service and storage. Other errors, such as a full disk, are never blamed on a failed health check.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined

@@ -50,8 +50,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   /** True if steps that failed only because a host or storage was unreachable are retried later. */
   protected readonly retriesMissedSteps: boolean = false
   /**
-   * If true, a step that was skipped because of an outage sends no alert. A separate alert fires once the last
-   * successful result is too old.
+   * If true, a job step that is skipped during an outage sends no alert. Instead, an alert is sent when the job's last
+   * success becomes too old.
    */
   protected readonly alertsByAge: boolean = false
   /** If true, the job stops at the first service or node that fails. */
@@ -74,16 +74,15 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
   /**
    * Records a new run and returns its ID. Call `resume` to start it.
-   * @param isScheduled if true, steps that earlier runs could not perform are no longer retried, because this run
-   * replaces them
+   * @param isScheduled if true, this run replaces the pending retries of earlier runs
    */
   plan(targets: readonly Target[], isScheduled = false): string {
     const {settings, state, timing} = this.autopilot
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // A new scheduled run cancels the pending retries of earlier runs. If a retry was pending because the service was
-      // locked, the user has had no alert about it yet, so send one now.
+      // A new scheduled run cancels the pending retries of earlier runs. A step that was postponed because its service
+      // was locked has not been reported yet, so send its alert now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -215,9 +214,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // The step could not be started. Record the failure only for a new step, because a partly finished step must stay
-      // resumable. Also record nothing if another process is executing the same run, because that process records the
-      // result.
+      // The job step failed to start. Record this failure only if the step is new, because a partly finished step must
+      // stay resumable. If another process is executing the same run, let that process record the result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -228,7 +226,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return ok(before.result as T)
     }
 
-    // A newer run has taken over this step's work, and has marked the step as failed.
+    // This step is already marked as failed, because a newer run has taken over its work.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
       return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))
@@ -314,7 +312,7 @@ function missedIn(steps: readonly Step[]): Step[] {
   return steps.filter(({outcome}) => outcome === 'missed')
 }
 
-/** The alert topic under which failures of each run kind are reported. */
+/** Maps each kind of run to the alert topic for its failures. */
 const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
   backup: 'backup',
   copy: 'backup',

@@ -33,7 +33,7 @@ export interface Finder {
 /** A service that was found on a host. */
 export interface Found {
   readonly name: string
-  /** The service type. Default: the type whose discovery script found the service. */
+  /** The type of the discovered service. Defaults to the service type whose discovery script found it. */
   readonly type?: string
   /** A note for the user about the settings that are proposed for the discovered service. */
   readonly note?: string

@@ -29,7 +29,7 @@ const database = z.strictObject({
 })
 export type RawDatabase = z.infer<typeof database>
 
-/** The config keys of services that back up files on a host. */
+/** The config keys for services whose backups consist of files on a host. */
 export const fileSettings = {
   host: optional(
     sshAddress,

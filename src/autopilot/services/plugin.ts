@@ -33,7 +33,7 @@ export const plugin: ServiceKind = {
   withoutFiles: 'pass the setting to the plugin under "options"',
   power: (action, service: PluginService, {programs}) => run(service, {action}, programs),
   ...fromFiles({
-    // A plugin service has no paths in advance, because the plugin writes its files only during the backup.
+    // Return no paths, because a plugin creates the files to back up only when the backup runs.
     paths: async ({plugin: own}: PluginService) => own.find().map(() => []),
     async write(service: PluginService, directory, programs) {
       return (await run(service, {action: 'backup', directory}, programs)).andThen(({warnings = []}) =>

@@ -26,8 +26,8 @@ export interface Component {
    */
   readonly mayBeEmpty?: true
   /**
-   * The lines of the guest's configuration that only root@pam may restore. They apply to the whole guest, but are
-   * stored with its first disk.
+   * The lines of the guest's configuration that only root@pam is allowed to restore. They apply to the whole guest, but
+   * are recorded with its first disk.
    */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
@@ -47,8 +47,8 @@ export interface Component {
 }
 
 /**
- * Counts how regularly the user's pre-backup hook rewrites a dump file. If it usually does, an unchanged dump is
- * reported as a problem. Both counters stop at 2.
+ * Tracks how regularly the user's pre-backup hook rewrites a dump file. If the hook usually rewrites it, an unchanged
+ * dump is reported as a problem. `writes` and `streak` stop counting at 2.
  */
 export interface DumpRecord {
   /** Number of backups for which the pre-backup hook has written this dump file. */

@@ -172,8 +172,8 @@ function next(
   }
 
   if (problem === undefined) return {state: 'up', count: 0}
-  // Do not count failures during maintenance or while a dependency is down, so that the service has time to start after
-  // its dependency recovers.
+  // Do not count failed health checks during maintenance or while a dependency is down. This gives the service time to
+  // start afterwards.
   if (rules.inMaintenance(observation) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
@@ -195,7 +195,7 @@ export interface MaintenanceWindow {
   /** Start of the maintenance window, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
   readonly durationMs: number
-  /** Names of the services that the maintenance window covers. Absent for all services. */
+  /** Names of the services that the maintenance window covers. If absent, it covers all services. */
   readonly services?: readonly string[]
 }
 

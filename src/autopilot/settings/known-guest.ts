@@ -13,8 +13,8 @@ export interface KnownGuest extends SelectedGuest {
   /** Name of the service. It stays the same when the guest is renamed, because its backups are stored under this name. */
   readonly service: string
   /**
-   * Name of the service in the config file that matched this guest when the guest list was last refreshed. It takes
-   * precedence over the automatic name in `service`.
+   * The name under which the config file listed this guest at the last refresh of the guest list. It takes precedence
+   * over the automatically chosen service name.
    */
   readonly listedAs?: string
   /**
@@ -79,13 +79,13 @@ export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): b
   return name === undefined && status === 'unknown'
 }
 
-/** A guest that may not have a service name yet. */
+/** A guest whose service name might not be assigned yet. */
 type Candidate = Omit<KnownGuest, 'service'> & {readonly service?: string}
 
 /**
- * Matches each service in the config file to its guest, and returns the guests by service name. A service matches at
- * most one guest, so a second guest with the same name cannot replace the first or go unnoticed. A service is omitted
- * if its guest does not exist. It is also omitted if several guests have its name and none of them matched it before.
+ * Returns the guest of each service in the config file, by service name. Each service gets at most one guest, so that a
+ * second guest with the same name cannot silently replace the first. A service is omitted if its guest does not exist,
+ * or if several guests share its name and none was matched before.
  */
 export function listedGuests<G extends Candidate>(
   guests: readonly G[],
@@ -184,8 +184,8 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // No stored record has this guest's unique ID, so fall back to its name. Take only the first match, because the
-  // others may be deleted guests whose backups must stay accessible.
+  // If no stored record has this guest's unique ID, match by name. Take only the first match, because the others might
+  // be deleted guests whose backups must stay accessible.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
@@ -203,7 +203,7 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // If a guest has the same name as a non-guest service in the config file, keep the guest's service name. The
+    // Do not rename a guest's service just because a non-guest service in the config file has the same name. That
     // conflict is reported as an error when the config file is loaded.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }

@@ -12,8 +12,8 @@ export interface Limitation {
 }
 
 /**
- * True if one of the service's scheduled jobs needs a feature that its host lacks. Starting, stopping and restoring do
- * not count, because they are never scheduled.
+ * True if a scheduled job of the service needs a feature that the host lacks. The features for starting, stopping and
+ * restoring are ignored, because those actions are never scheduled.
  */
 export function blocksJob(
   {feature}: Limitation,

@@ -30,7 +30,10 @@ export interface StorageLayout {
  * the same `host`.
  */
 export interface Platform extends StorageLayout {
-  /** The service type of the NAS in the config file, such as `unraid`. `server` is the name of that service. */
+  /**
+   * The type of the NAS system, such as `unraid`. `server` is the name under which the config file lists the NAS as a
+   * service.
+   */
   readonly type: string
   readonly server: string
 }

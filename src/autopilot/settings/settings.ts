@@ -176,7 +176,9 @@ export interface BackupSettings {
   readonly repository?: string
   readonly repositoryPassword?: ReadSecret
   readonly retention: Retention
-  /** Age of the newest backup at which it becomes a problem, in ms. Default: two intervals of the schedule. */
+  /**
+   * Maximum age of the newest backup before it counts as overdue, in ms. Default: two intervals of the backup schedule.
+   */
   readonly maxAgeMs?: number
   /** How much stored backup data to read back each month to detect damage. Default: all data every 28 days. */
   readonly readBack?: ReadBack
@@ -196,7 +198,7 @@ export interface DestinationSettings {
   readonly name: string
   /** Set for the primary destination, to which new backups are written before they are copied elsewhere. */
   readonly isPrimary?: true
-  /** Names of the services whose backups are copied to this destination. Absent for all services. */
+  /** Names of the services whose backups are copied to this destination. If absent, all services are copied. */
   readonly services?: readonly string[]
   /** Schedule for copies to this destination. If absent, copies are made after each backup. */
   readonly schedule?: string
@@ -225,7 +227,7 @@ export interface Channel {
   readonly type: string
   readonly on: ReadonlySet<NotificationEvent>
   readonly plugin?: Plugin
-  /** Reads the secrets of the channel and connects to its server, without sending anything. */
+  /** Tests the notification channel without sending a message: reads its secrets and connects to its server. */
   check(): Promise<Result<void, Failure>>
   /** Tries once to send a message. Fails with `outcome-unknown` if it may have arrived although the server did not answer. */
   send(message: Message, programs: Programs): Promise<Result<void, Failure>>
@@ -352,8 +354,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // A deleted guest must not match a new guest with the same VMID or name. The suffix prevents any match, because guest
-  // names cannot contain spaces.
+  // Append a suffix to the name of a deleted guest, so that it cannot match a new guest with the same VMID or name. The
+  // suffix contains a space, which guest names cannot have.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

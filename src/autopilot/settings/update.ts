@@ -40,7 +40,7 @@ export interface ScriptUpdate extends UpdateBase {
   readonly command: readonly string[]
   /** Command that prints the available updates, one per line. */
   readonly check?: readonly string[]
-  /** Command that undoes the update if there is no snapshot. */
+  /** Command that undoes the update. Used if there is no snapshot to roll back to. */
   readonly undo?: readonly string[]
 }
 

@@ -49,7 +49,7 @@ export function excludedFolders(
 }
 
 /**
- * Returns the path of a local file, plus any alternative paths that reach the same file through a symbolic link in
+ * Returns the paths under which a local file is reachable: its own path, and those through any symbolic link listed in
  * `paths`.
  */
 export function namesOf(file: string, paths: readonly string[]): string[] {
@@ -71,8 +71,8 @@ function realPath(file: string): string {
 }
 
 /**
- * Finds user files that would be missed by a backup of `paths` because they are inside a backup destination's folder.
- * Such folders are always excluded from backups.
+ * Finds user files that a backup of `paths` would miss. These files are inside a backup destination's folder, which is
+ * always excluded.
  */
 export function filesBesideBackups(
   paths: readonly string[],

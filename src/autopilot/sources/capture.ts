@@ -120,8 +120,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 
 /**
  * Merges the list of backed-up paths with the list of databases. A path that contains a database is allowed to be empty
- * in the backup, because a dump replaces the database files. If that path's disk is gone, the database is reported as
- * missing instead.
+ * in the backup, because a dump replaces the database files. A lost disk is still noticed, because the database is then
+ * reported as missing.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

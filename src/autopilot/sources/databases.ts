@@ -42,7 +42,7 @@ interface Sources {
 export interface WithDatabases<T> {
   readonly value: T
   readonly components: readonly Component[]
-  /** Set if a container or unit may still be paused or stopped. */
+  /** Set if a container or systemd unit was paused or stopped for the backup, and might not have been resumed. */
   readonly cleanupFailure?: Failure
 }
 
@@ -87,8 +87,8 @@ export function withDatabases<T>(
   }
 
   /**
-   * Backs up a service without known databases by passing its files to `use`. If the `consistency` setting is set, the
-   * service is paused or stopped meanwhile, in case a database went undetected.
+   * Backs up a service that has no known databases, by passing its files to `use`. If the service has a `consistency`
+   * setting, it is paused or stopped during the backup, in case it has an undetected database.
    */
   function read(overlay: Overlay): Async<T> {
     return safeTry(async function* () {

@@ -47,7 +47,7 @@ find "$@" -maxdepth 0 ${PRINT}`
 
 /** On Linux, file timestamps can lag behind the system clock by up to this many seconds. */
 const TICK_SECONDS = 0.01
-/** Tolerance for a file server's slow clock when checking that a known dump file was rewritten for this backup. */
+/** How far a file server's clock is allowed to lag when checking that a database dump was rewritten for this backup. */
 const CLOCK_TOLERANCE_SECONDS = 60
 /**
  * Maximum number of possible dump files to examine. A hook may write thousands, and examining each one starts several
@@ -56,7 +56,8 @@ const CLOCK_TOLERANCE_SECONDS = 60
 const MAX_NAMED_FILES = 500
 const MAX_OTHER_FILES = 100
 /**
- * If a folder has more dump files than this, they are tracked as one group, because each is probably a single table.
+ * If a folder has more dump files than this, they are tracked as one group, because each probably holds a single
+ * database table.
  */
 const MAX_DUMPS_PER_FOLDER = 10
 
@@ -107,7 +108,10 @@ export function dumpComponents(
     return query(FIND, args, host, programs).map((records) => parseFiles(records))
   }
 
-  /** Returns the dumps among the files that were written while `pre` ran, and the new versions of known dumps. */
+  /**
+   * Finds the database dumps among the given files. Considers files written during the pre-backup hook, and new
+   * versions of known dumps.
+   */
   function recognize(files: readonly File[]): Async<Dump[]> {
     const changed = files.flatMap((file) => {
       const name = withoutDates(file.path, rootOf(file.path) ?? '')
@@ -170,9 +174,9 @@ export function dumpComponents(
   }
 
   /**
-   * Finds database dumps that a `pre` hook wrote outside the backed-up paths, probably by mistake. If the backup
-   * already contains a dump, the outside files are assumed to be temporary. They are then returned only if they were
-   * reported before.
+   * Finds database dumps that a pre-backup hook wrote outside the backed-up paths, probably by mistake. If the backup
+   * contains a dump of its own, the outside dumps are assumed to be temporary files, and only previously reported ones
+   * are returned.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {

@@ -6,7 +6,7 @@ import type {ServiceFiles} from './kind.js'
 import {fileRestorer} from './restore-files.js'
 import {surveyFiles} from './survey.js'
 
-/** Returns the source of a service that is backed up and restored as files. */
+/** Returns the backup and restore operations for a service whose data is backed up as files. */
 export function fileSource(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Source {
   const canSurvey = files.freeze === undefined && files.write === undefined
   return {

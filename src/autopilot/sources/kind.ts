@@ -12,8 +12,8 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The backed-up paths that the restore skips with a warning. If a path to replace (see `roots`) lies inside a skipped
-   * path, it is still restored.
+   * The backed-up paths that the restore skips with a warning. Their subpaths are still restored if they are listed in
+   * `roots`.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
@@ -59,14 +59,17 @@ export interface ServiceFiles {
   /** Returns the error hint for a backup that contains files outside the folders that a restore may write to. */
   foreignHint?(service: ServiceSettings): string
   /**
-   * Returns the directory in which the `pre` and `post` backup hooks run. If the result is a file, its directory is
-   * used. Default: the user's home folder.
+   * Returns the working directory for the `pre` and `post` backup hooks, or the path of a file in that directory.
+   * Default: the user's home folder.
    */
   hookFolder?(service: ServiceSettings): string | undefined
   /** Pauses writes to the service's files during the backup. `thaw` always runs afterwards, even if `freeze` failed. */
   readonly freeze?: Step
   readonly thaw?: Step
-  /** Writes the files to back up into an empty folder, for a service without readable `paths`. Returns warnings. */
+  /**
+   * Exports the service's data into an empty folder, which is then backed up. Used for services whose files cannot be
+   * read directly. Returns warnings.
+   */
   write?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Restores the service from a folder with its exported files. This is the counterpart of the `write` method. */
   putBack?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<void, Failure>>

@@ -22,7 +22,7 @@ const NO_LONGER_USED = 'the last backup had it, but nothing uses it any more'
 interface Known {
   /** The backed-up paths, with symbolic links resolved. */
   readonly realPaths: readonly string[]
-  /** The components of the previous backup. */
+  /** The components (disks, paths and databases) of the service's previous backup. */
   readonly previous: readonly Component[]
 }
 
@@ -57,8 +57,8 @@ export function leftOutComponents(
       .map(({name}) => name)
       .filter((name) => isOutside(name))
     const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
-    // Follow symbolic links only in configured paths. Links in discovered paths, such as volumes, may be meant to
-    // resolve inside a container.
+    // Check where symbolic links point only if the user listed the paths to back up. In auto-detected paths, such as
+    // Docker volumes, a link might only make sense inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
     const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))

@@ -11,10 +11,7 @@ const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/
 export interface Disks {
   /** The mount points of all disks and network shares of the host. */
   readonly mounted: readonly string[]
-  /**
-   * The mount points in /etc/fstab that have nothing mounted. Includes only those that contain, equal or lie inside a
-   * backed-up path.
-   */
+  /** The /etc/fstab mount points that are not mounted and that overlap with a backed-up path. */
   readonly missing: readonly string[]
 }
 

@@ -20,7 +20,10 @@ export interface Overlay {
    * paths must not be nested, and exclude patterns do not apply to them.
    */
   readonly paths: readonly string[]
-  /** Original files and directories to omit from the backup. Each is a backed-up path or lies below one. */
+  /**
+   * Files and directories to omit from the backup. Each must be one of the service's backed-up paths, or lie inside
+   * one.
+   */
   readonly omitted: readonly string[]
 }
 

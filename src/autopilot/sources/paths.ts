@@ -25,7 +25,10 @@ export function locate(
   }))
 }
 
-/** Returns the paths together with the targets of the symbolic links among them. Fails with `not-found` if one is missing. */
+/**
+ * Returns the given paths, plus the target of each one that is a symbolic link. Fails with `not-found` if a path is
+ * missing.
+ */
 export function checkPaths(
   {host, name}: ServiceSettings,
   paths: readonly string[],
@@ -40,7 +43,7 @@ export function checkPaths(
   })
 }
 
-/** Returns the paths together with the targets of the symbolic links among them, even if some no longer exist. */
+/** Returns the given paths, plus the target of each one that is a symbolic link. Missing paths are not an error. */
 export async function withLinkTargets(
   paths: readonly string[],
   host: RemoteHost | undefined,

@@ -32,17 +32,17 @@ export interface RestoredFiles extends Report {
   readonly service: string
   readonly backup: string
   readonly time: string
-  /**
-   * Where the backup came from, if this service on this machine did not make it. For example: `another computer
-   * (attic)`.
-   */
+  /** The backup's origin, if it belongs to another service or machine. For example: `another computer (attic)`. */
   readonly from?: string
   /**
    * Where the files were restored to. For an in-place restore, this is the path of the restored file or folder, or `/`
    * if everything was restored.
    */
   readonly target: string
-  /** If only one file or folder was restored, its path. The fields `files` and `sizeBytes` then refer to it. */
+  /**
+   * The path of the restored file or folder, if the restore was limited to one. `files` and `sizeBytes` then count only
+   * that path.
+   */
   readonly path?: string
   readonly files?: number
   readonly sizeBytes?: number
@@ -60,7 +60,7 @@ type Wanted = Pick<RestoreRequest, 'backup' | 'part'>
 /** Restores a service that is backed up as files, from any destination. */
 export function fileRestorer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Restorer {
   const context = {service, files, autopilot}
-  // Plugins and virtual machines can only be restored completely, not file by file.
+  // Plugin services and VMs can be restored in place only as a whole, not file by file.
   const isIndivisible = files.putBack !== undefined || files.afterRestore !== undefined
   return {
     capabilities: {
@@ -179,8 +179,8 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
 }
 
 /**
- * Fails with `refused` if the path requested for a partial restore is unrelated to the service's folders: neither
- * inside one, nor a parent of one.
+ * Checks the path requested for a partial restore. Fails with `refused` unless the path is inside one of the service's
+ * folders, or contains one.
  */
 function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
   const hint = 'Restore it to another folder with --to DIR'

@@ -15,7 +15,10 @@ import {tarOf, tryFiles} from './unpack.js'
 /** An upper estimate for the headers and padding of one file in a tar archive. */
 const OVERHEAD_BYTES = 4096
 
-/** Returns the tar archive of a backup, or of one file or folder in it. Fails with `not-supported` if there is none. */
+/**
+ * Returns a backup, or one file or folder in it, as a tar stream. Fails with `not-supported` if the backup is in
+ * another format.
+ */
 export function tarOfPart(payload: Payload, id: string, part: BackupPart | undefined): Result<Stream, Failure> {
   return tarOf(payload, id).map((stream) => {
     if (part === undefined) return stream
@@ -31,9 +34,9 @@ export function parentsOf(file: string): string[] {
 }
 
 /**
- * Saves one file or folder from a backup to a temporary tar file, so that `use` can check and extract it without
- * downloading it twice. If it would fill the disk, it is streamed instead. Fails like `tryFiles`, or with the failure
- * of the stream or of `use`.
+ * Saves one file or folder from a backup to a temporary tar file, so that the `use` callback can read it twice with
+ * only one download. If the disk has too little free space, the data is streamed instead. Fails like `tryFiles`, or
+ * with the failure of the stream or of `use`.
  */
 export function withLocalCopy<T>(
   stream: Stream,

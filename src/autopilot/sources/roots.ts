@@ -63,8 +63,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // If a backed-up path is a symbolic link, its files are tracked under the link's name. So the link's target may
-      // disappear from later backups without an alert. Otherwise, changing the link would look like data loss.
+      // Do not alert if the target of a backed-up symbolic link disappears from later backups. Its files are tracked
+      // under the link's name, so pointing the link elsewhere must not look like data loss.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)

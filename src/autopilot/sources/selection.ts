@@ -20,8 +20,8 @@ if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f --
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
- * Path patterns that match backup signing keys in any config folder. The exact folder on a remote host is unknown, and
- * that host could even be this machine.
+ * Path patterns that match backup signing keys in any config folder. Remote hosts are searched too, because a "remote"
+ * host might really be this machine. Their config folder is unknown.
  */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
@@ -30,7 +30,10 @@ const REMOTE_KEYS = '*/secrets/backup-key'
 export interface Selection extends FileTree {
   /** The backup destinations that are folders on the service's own host. */
   readonly backupFolders: readonly string[]
-  /** The signing keys among the files. Anyone who could read one from a backup could forge backups, so they are excluded. */
+  /**
+   * The backup signing keys found in the paths to back up. They are excluded, because anyone who read a key from a
+   * backup could forge backups.
+   */
   readonly keys: readonly string[]
   /** The targets of all symbolic links among the files to back up. */
   readonly linkTargets: readonly string[]

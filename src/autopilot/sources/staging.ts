@@ -15,15 +15,16 @@ import {tarStream} from './tar-stream.js'
 import {discardFolder, emptyFolder} from './temporary.js'
 
 /**
- * A plugin's export with at most this many top-level files is expected to always contain the same ones, so a missing
- * file raises a warning. Larger exports probably hold user data, where deletions are normal.
+ * If a plugin exports at most this many top-level files, a file that disappears causes a warning. Larger exports
+ * probably hold user data, where deletions are normal.
  */
 const MAX_FIXED_ENTRIES = 20
 
 /**
- * Backs up a service that exports its files into a temporary folder, as plugins do. Each top-level file or folder is
- * tracked separately. Fails with `task-failed` if the files cannot be read, like `emptyFolder`, or with the failure of
- * `write` or `use`.
+ * Backs up a service, such as a plugin, that exports its files into a temporary folder. Each top-level file or folder
+ * is tracked separately.
+ * Fails with `task-failed` if the files cannot be read. Also passes on the failures of `emptyFolder`, `write` and
+ * `use`.
  */
 export function captureStaged<T>(
   service: ServiceSettings,

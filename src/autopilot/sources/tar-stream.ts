@@ -68,7 +68,8 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
 
 function start(program: Program, programs: Programs): Running {
   const running = startWithoutInput(program, programs)
-  // Add a listener, so that Node keeps the output if the program exits before the destination starts reading it.
+  // Add an empty listener. Without one, Node discards the output if the program exits before the backup destination
+  // starts reading.
   running.process.stdout.on('readable', () => {})
   return running
 }

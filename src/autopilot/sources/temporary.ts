@@ -35,14 +35,14 @@ export function emptyFolder(run: string, service: string, programs: Programs): A
 }
 
 /**
- * Creates a private folder that belongs to this process instead of a run. `removeLeftovers` keeps it while the process is alive.
+ * Creates a private temporary folder for this process. `removeLeftovers` does not delete it while the process is alive.
  * @throws errors of the filesystem
  */
 export function processFolder({holder}: Pick<AutopilotState, 'holder'>): string {
   return fs.mkdtempSync(`${TEMPORARY}/homelab-process-${holder.replaceAll(' ', '_')}-`)
 }
 
-/** Makes restored files readable and deletable for this user, because their modes may forbid both. */
+/** Lets the current user read and delete restored files, whose original permissions might not allow that. */
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
   if (!fs.existsSync(folder)) return
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
@@ -72,7 +72,7 @@ export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' |
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
     const folder = path.join(TEMPORARY, name)
     const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === os.userInfo().uid
-    // Ignore errors: a plugin may have written files as another user, which cannot be deleted.
+    // Ignore errors, because files that a plugin wrote as another user cannot be deleted.
     if (isOurs) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
   }
 }

@@ -53,7 +53,8 @@ export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, program
       running.process.stdout.resume()
       const {stdin} = running.process
       await pipeline(bytes, stdin).catch((error: NodeJS.ErrnoException) => {
-        // tar may exit before the padding of an archive has arrived. Its exit code tells whether it succeeded.
+        // Ignore a closed pipe, because tar can exit before it has read the archive's final padding. Its exit code
+        // shows whether it succeeded.
         if (!CLOSED_PIPE.has(error.code)) throw error
       })
     })

@@ -31,8 +31,8 @@ export function missingDisks(fstab: string, mounts: string): string[] {
 }
 
 /**
- * Filesystem types that store real data although their mount source is an arbitrary name, such as a ZFS dataset. Other
- * disks and shares are recognized by a device path or network address.
+ * Filesystem types that count as disks or network shares, such as ZFS. They need this list because their mount source
+ * is an arbitrary name, instead of a device path or network address.
  */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
@@ -166,8 +166,8 @@ function mountTable(): string {
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
-  // Before accessing the folders, check that they are on the same network share. The second one may be on an
-  // unreachable server, where any access would hang.
+  // Compare the folders' network shares before accessing the folders. The second folder might be on an unreachable
+  // server, where any access would hang.
   return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
 }
 

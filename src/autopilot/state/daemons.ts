@@ -53,7 +53,7 @@ export class DaemonRecords {
     this.database.run('delete from daemons where holder = ?', processIdentity(this.processId))
   }
 
-  /** Returns the daemon that runs a config file; undefined if there is none on this machine. */
+  /** Returns the daemon on this machine that uses the given config file, or undefined if there is none. */
   find(file: string): RunningDaemon | undefined {
     return this.#running().find((daemon) => daemon.file === file)
   }

@@ -69,8 +69,8 @@ export class HealthRecords {
       return
     }
 
-    // Write the buffered health check results before the new ones, because code that reads the database compares their
-    // timestamps.
+    // Write health check results in chronological order, starting with the buffered ones. Readers of the database
+    // compare their timestamps.
     this.flush()
     for (const result of added) {
       this.#saveState(result.health)
@@ -109,7 +109,7 @@ export class HealthRecords {
     return this.database.all(sql, since, service).map((row) => hourOf(row))
   }
 
-  /** Returns the last checks of a service, oldest first. Those that failed have no response time. */
+  /** Returns the most recent health checks of a service, oldest first. Failed checks have no response time. */
   checks(service: string, limit: number): {readonly time: number; readonly responseMs?: number}[] {
     return this.database
       .all(`${selectResults('time, response_ms')} order by time desc limit ?`, service, limit)

@@ -4,7 +4,10 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Row, Sqlite, SqliteModule} from './sqlite.js'
 
-/** RAM disk for the temporary database copy. The regular temporary folder may be on the disk that is full. */
+/**
+ * RAM disk for a temporary copy of the state database. The regular temporary folder is avoided, because its disk might
+ * be full.
+ */
 const RAM_DISK = '/dev/shm'
 const COPY_TIMEOUT_MS = 30_000
 

@@ -26,7 +26,7 @@ export interface StoredNotification extends Notification {
    * received it.
    */
   readonly isDoubtful?: boolean
-  /** Timestamp of the latest state change that this notification reports, such as a service going down. */
+  /** The time of the latest state change (such as a service going down) that this notification reports. */
   readonly seen?: number
 }
 
@@ -35,16 +35,16 @@ export interface SubjectChange {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
-  /** Overrides the event's default alert title. */
+  /** The alert title, if it differs from the default for this event type. */
   readonly title?: string
   /** When the problem first appeared. Set only if some time passed before the problem was confirmed. */
   readonly since?: number
   /** The impact of the problem, such as missed backups, shown in every alert about it. */
   readonly effect?: string
-  /** Overrides the event's default alert severity. */
+  /** The alert severity, if it differs from the default for this event type. */
   readonly severity?: Severity
   readonly nextStep?: string
-  /** The name of the outage that caused the problem, such as `node pve2`. */
+  /** The outage that caused the problem, named after the failed item, such as `node pve2`. */
   readonly outage?: string
 }
 
@@ -84,7 +84,10 @@ export class Messages {
     return row && subjectOf(row)
   }
 
-  /** Returns the alert subjects, such as a service's health, for which notifications may still be outstanding. */
+  /**
+   * Returns the alert subjects (such as `health web`) whose final notification might not have reached every channel
+   * yet.
+   */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
     return this.database.all(sql, file).map((row) => subjectOf(row))
@@ -138,8 +141,8 @@ export class Messages {
   }
 
   /**
-   * Unmutes a service's alerts if they were muted until the service is healthy again. A mute that began at or after the
-   * given time is kept.
+   * Ends a mute that was set to last until the service is healthy again. Does nothing unless the mute began earlier
+   * than `before`.
    */
   endMute(name: string, before: number): void {
     this.database.run('delete from mutes where name = ? and until is null and since < ?', name, before)
@@ -287,7 +290,7 @@ function notificationOf(row: Row): StoredNotification {
     id: String(row['id']),
     channel: String(row['channel']),
     event,
-    // Rows from earlier versions have no severity.
+    // Notifications stored by older homelab versions have no severity, so use the default for their event type.
     severity: (textIn('severity') as Severity | undefined) ?? kindOfEvent(event).severity,
     service: String(row['service']),
     text: String(row['text']),

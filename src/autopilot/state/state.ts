@@ -19,7 +19,10 @@ export interface Step {
   /** When the step started, in ms since 1970. */
   readonly startedAt?: number
   readonly endedAt?: number
-  /** The saved progress of a job step while it is running. Afterwards, its final result as the command prints it. */
+  /**
+   * While a job step is running, this is its saved progress. Once the step has ended, this is the result that the
+   * command prints.
+   */
   readonly result?: Readonly<Record<string, unknown>>
   /** The progress messages of the step, oldest first. */
   readonly phases?: readonly StepPhase[]
@@ -99,7 +102,10 @@ export class AutopilotState {
     return this.database.isTemporary
   }
 
-  /** Why the state has fallen back to memory. Undefined while the database file is in use. */
+  /**
+   * The reason why the autopilot keeps its state in memory instead of in the database file. Undefined while the file is
+   * in use.
+   */
   get outage(): string | undefined {
     return this.database.outage
   }
@@ -154,9 +160,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if this installation made the job run. Other installations may share the backup storage. A run counts as our
-   * own if it is in this database. So does a run that is older than the database, because an earlier database may have
-   * been lost.
+   * True if a job run belongs to this installation, and not to another one that shares the backup storage. A run
+   * belongs to it if the run is in the state database. Runs that are older than the database count too, because an
+   * earlier database might have been lost.
    */
   isOwnRun(run: string): boolean {
     const sql =

@@ -25,7 +25,8 @@ export function trackTrial(database: Database, settings: ConfigFile, simulator: 
   const recorded = () => database.get('select simulator, since from trials where file = ?', file)
   if (recorded()?.['simulator'] === simulator) return
   database.transaction(() => {
-    // Read the record again inside the transaction, because another process may have changed it.
+    // Check again inside the transaction which simulator is recorded, because another process might have changed the
+    // record.
     const trial = recorded()
     if (trial?.['simulator'] === simulator) return
     if (trial !== undefined) forgetTrial(database, settings, Number(trial['since']))
@@ -60,7 +61,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Delete the records of the simulator's guests. Keep the records of guests that no longer exist, because they may be
-  // real guests with backups from before the simulator was used.
+  // Delete the records of the simulated guests. Keep the records of guests that are marked as gone, because those might
+  // be real guests that were backed up before the simulator was used.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

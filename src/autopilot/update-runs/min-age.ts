@@ -40,8 +40,8 @@ export function findUpdates(
 }
 
 /**
- * Forgets when the installed updates were first seen. An update script may report its next update with the same text,
- * and that update would otherwise seem old enough to install.
+ * Deletes the first-seen times of updates that have been installed. An update script might describe its next update
+ * with the same text. That update would then inherit the old time, and bypass the `min_age` setting.
  */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))

@@ -25,7 +25,7 @@ import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
 export interface UpdateOptions extends RunOptions {
-  /** True to install updates that are newer than `min_age`. */
+  /** True to also install updates that have not reached the minimum age (`min_age`). */
   readonly ignoresAge?: boolean
 }
 
@@ -294,8 +294,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Collect the warnings about skipped updates now, because the installer does not repeat all of them. If the
-    // `min_age` setting is active, the installer sees only the allowed versions and repeats almost none.
+    // Collect the warnings about skipped updates before installing, because the installation does not report all of
+    // them. With the `min_age` setting, it reports almost none, since it sees only the allowed versions.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
@@ -319,7 +319,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const steps = this.autopilot.state
       .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
       .filter((step) => step.run !== run)
-    // Find the service's latest update or rollback that involved any updates. Skip runs that had nothing to install.
+    // Find the service's latest update or rollback, skipping runs that had nothing to install.
     const last = steps.find(({result}) => Array.isArray(result?.['updates']) && result['updates'].length > 0)
     if (last === undefined || versionsOf(last.result?.['updates'] as AvailableUpdate[]) !== versionsOf(updates))
       return false

@@ -19,8 +19,8 @@ export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRu
 }
 
 /**
- * Applies the minimum update age (`min_age`) for an installer that can only install all updates at once. They all wait
- * until the newest one is old enough.
+ * Applies the minimum update age (`min_age`) when updates cannot be installed individually. All updates then wait until
+ * the newest one is old enough.
  */
 export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const {sightings, updates} = applyMinAgeToEach(found, rule)
@@ -28,8 +28,7 @@ export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRul
 }
 
 /**
- * Makes the updates that match `isBlocked` wait until every available update has reached the minimum age (`min_age`).
- * Changes nothing if all updates are already old enough.
+ * Postpones the updates selected by `isBlocked` until all available updates have reached the minimum age (`min_age`).
  */
 export function delayOthers(
   updates: readonly AvailableUpdate[],

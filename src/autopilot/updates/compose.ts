@@ -25,8 +25,8 @@ for id in $ids; do
   done
 done`
 /**
- * The longest supported chain of containers in which each shares a namespace, such as the network, with the next.
- * Recreating them takes one round per container in the chain.
+ * Maximum length of a chain of containers that share namespaces, such as A using the network of B, and B that of C. An
+ * update recreates such a chain one container at a time.
  */
 const MAX_LINKS = 5
 
@@ -76,8 +76,8 @@ class ComposeStack implements Stack {
     }
     const containers = await this.containers()
     if (containers.isErr()) return err(containers.error)
-    // Leave the stopped containers of a Compose profile stopped, unless they need a different image, as after a failed
-    // update.
+    // Do not start the stopped containers of an optional service (one in a Compose profile). The exception is a
+    // container that needs a different image, for example after a failed update.
     const isOutdated = ({image = '', name: key}: ComposeService): boolean =>
       containers.value.some(
         (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
@@ -92,8 +92,8 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // If `compose up` failed earlier, retry it now. The cause may have been the containers that were just recreated,
-      // which still referred to a deleted container.
+      // If `compose up` failed earlier, retry it now. It might have failed because some containers still referred to a
+      // deleted container, and those have just been recreated.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -12,9 +12,9 @@ import type {Applied} from '../settings/update.js'
 export const HELPER_COMMAND = '/usr/bin/update'
 
 /**
- * Shell script that runs the community scripts' update command unattended. `PHS_SILENT` skips its menus. The command
- * calls `clear`, which fails without `TERM`, and records versions in `HOME`. Neither `pct exec` nor `systemd-run`
- * reliably sets those, or a `PATH` with /usr/local.
+ * Shell script that runs the update command of the Proxmox community scripts unattended. `PHS_SILENT` skips the menus.
+ * The command also needs `TERM` (for `clear`), `HOME` (to record versions) and /usr/local in `PATH`. Neither `pct exec`
+ * nor `systemd-run` sets these reliably.
  */
 export const HELPER_SCRIPT = `export PHS_SILENT=1 TERM=xterm HOME=/root DEBIAN_FRONTEND=noninteractive
 export PATH="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -17,8 +17,8 @@ interface HostAccess {
 }
 
 /**
- * Returns the updater for a service on this machine or an SSH host. Without snapshots, only an `undo` command or a
- * plugin can roll an update back.
+ * Returns the updater for a service on this machine or an SSH host. If the service has no snapshots, an update can be
+ * rolled back only by a configured `undo` command or a plugin.
  */
 export function hostUpdater(
   {name}: Pick<ServiceSettings, 'name'>,

@@ -21,8 +21,8 @@ export function describeImage({name, newest, old}: ChangedImage, versions: Image
 }
 
 /**
- * Chooses the newest version of each Docker image that has reached the minimum age (`min_age`), and marks newer
- * versions as `waiting`. The candidates are the image IDs that the registry has offered since the running one.
+ * For each Docker image, chooses the newest version that is old enough to install (the `min_age` setting), and marks
+ * newer versions as `waiting`. Only versions that the registry offered after the running version are considered.
  */
 export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
   const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
@@ -64,7 +64,8 @@ function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions
   // image, because the others might be downgrades.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
-  // If the registry tag points to an earlier image again, the later images were withdrawn, so drop them.
+  // If the registry has moved an image tag back to an earlier image, treat the images published in between as
+  // withdrawn.
   return known < 0 ? [...later, {name, version: newest, firstSeen: rule.now}] : later.slice(0, known + 1)
 }
 

@@ -98,8 +98,8 @@ export class ImageUpdates implements Updater {
   /** The start time of each container at the previous health check, used to detect restarts. */
   #starts: string | undefined
   /**
-   * The Compose services that were running before the update. They must keep running afterwards, so even exit code 0
-   * counts as a failure.
+   * The Compose services that were running before the update. If one of them exits after the update, that counts as a
+   * failure, even with exit code 0.
    */
   #servers: readonly (string | undefined)[] = []
 
@@ -188,7 +188,7 @@ export class ImageUpdates implements Updater {
       if (problems.length === 0 || problems.some(({state}) => state !== 'starting') || this.clock.now() > deadline) {
         const before = this.#starts
         this.#starts = containers.value.map(({startedAt}) => startedAt).join(' ')
-        // A container that crashes repeatedly may be running at each check. Different start times show that it was restarted.
+        // A container in a crash loop can look healthy at every check, so compare its start times to detect restarts.
         const isStable = before === undefined || before === this.#starts
         const texts =
           problems.length === 0 && !isStable
@@ -249,8 +249,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Returns the ID of the Docker image to run for each image name. If `only` is given, only those updates are applied,
-   * and all other containers keep their current image.
+   * Maps each Docker image name to the image ID that its containers should run. If the `only` parameter lists updates,
+   * just those are applied, and all other containers keep their current image.
    */
   async #imagesToStart(
     project: StackDefinition,
@@ -392,7 +392,7 @@ export function isActive({isOptional, name}: ComposeService, containers: readonl
   return !isOptional || containers.some(({service, status}) => service === name && status === 'running')
 }
 
-/** Lists the images that were not checked against a registry, so that they do not appear to be up to date. */
+/** Lists the Docker images that were not checked for updates, so that they are not mistaken for up-to-date images. */
 function uncheckedImages(
   {services}: StackDefinition,
   containers: readonly Container[],

@@ -132,7 +132,7 @@ function whyKept(name: string, output = ''): string | undefined {
   return other === undefined || other === name ? needs : `${other} ${needs}`
 }
 
-/** Reads unmet dependencies by package: ` app : Depends: lib (>= 2) but 1 is installed`. */
+/** Parses apt's unmet dependencies, by package, from lines such as: ` app : Depends: lib (>= 2) but 1 is installed`. */
 function unmet(output: string): ReadonlyMap<string, string> {
   const lines = all(/^ (?<name>\S+) : (?:Pre)?(?<how>\w+): (?<what>.*)$/gm, output)
   return new Map(

@@ -4,9 +4,9 @@ import type {AvailableUpdate, PackageManager} from '../settings/update.js'
 /** Scripts for a package manager. They are run by `sh` as root. */
 export interface Packages {
   /**
-   * Shell code that defines two functions. `look` prints the report that `package-report.ts` parses. `install`
-   * completes interrupted installations and installs the updates without prompting, keeping configuration files that
-   * the user changed.
+   * Shell code that defines the functions `look` and `install`. `look` prints the available package updates for
+   * `package-report.ts` to parse. `install` finishes any interrupted installation, and then installs the updates
+   * without prompting. It keeps configuration files that the user changed.
    */
   readonly functions: string
   /** Returns extra shell code that limits the update check and the installation to the given package versions. */
@@ -124,7 +124,7 @@ test -z "$known" || cp -a "$known/." "$lists"
 options="-o Dir::State::lists=$lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache="`
 
 export const PACKAGES: Readonly<Record<PackageManager | 'dist-upgrade', Packages>> = {
-  // An apt update never removes packages, not even to repair dependencies.
+  // Never let apt remove packages during an update, not even to repair dependencies.
   apt: apt('--no-remove --with-new-pkgs upgrade', 'test -e /run/reboot-required'),
   // Proxmox VE nodes need `dist-upgrade`, because new packages may replace old ones. A node also needs a reboot if it
   // is not running the kernel that boots next (the pinned or the newest one).
@@ -136,7 +136,8 @@ test -n "$next" || next=$(ls /boot | sed -n 's/^vmlinuz-//p' | sort -V | tail -n
 test -n "$next" && test "$next" != "$(uname -r)"`,
   ),
   dnf: {
-    // The `all` section of the dnf report also lists packages that are version-locked or excluded.
+    // Unlike the `updates` section of this script's output, the `all` section includes packages that are version-locked
+    // or excluded in dnf.
     functions: `export LC_ALL=C
 look() {
   echo '== updates'

@@ -24,7 +24,7 @@ function templateStack(name: string, server: Server): Stack {
   return {
     pullHint: 'Check the network, docker login, and the free space in the Docker image of Unraid',
 
-    // Read the service from its Unraid template, because an interrupted update may have left no container.
+    // Read the image name from the Unraid template, because the container might be missing after an interrupted update.
     read: async (change) =>
       safeTry(async function* () {
         const {image} = yield* findTemplate(server, name)

@@ -7,13 +7,13 @@ import {tallyTrees} from './trees.js'
 import {holdOf} from './wording.js'
 
 /**
- * A baseline is an older backup that is kept as a reference for detecting gradual file loss. The number per service is
- * limited, because each takes the space of an extra backup at every destination.
+ * Maximum number of old backups that a service keeps as references for detecting gradual file loss. Each one takes
+ * extra space at every destination.
  */
 const MAX_BASELINES = 2
 /**
- * How long a reference backup for detecting gradual file loss is kept at most. If only a few files have disappeared by
- * then, that counts as normal use.
+ * Maximum age of a backup that is kept as a reference for detecting gradual file loss. Losing only a few files in this
+ * time counts as normal use.
  */
 const MAX_AGE_MS = 60 * DAY_MS
 /**
@@ -49,8 +49,8 @@ interface BaselineInput {
   readonly now: number
   readonly previous: Hold | undefined
   /**
-   * The unexplained differences between the new backup and each earlier backup, by its run ID. They exclude lost files
-   * that are ignored, routinely deleted or already reported.
+   * The unexplained differences between the new backup and each earlier backup, keyed by the earlier backup's run ID.
+   * Lost files count as explained if they are ignored, routinely deleted or already reported.
    */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
@@ -74,8 +74,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Older backups are kept for a limited time, as references for detecting gradual file loss. Do not rely on one that
-  // is past half of that time. It may expire before a new loss grows large enough for an alert.
+  // Reference backups for detecting gradual file loss expire. Ignore those that are past half their lifetime, because
+  // they might expire before a new loss is large enough for an alert.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -97,9 +97,9 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Updates how much data has been lost since an older reference backup. Returns undefined once that backup is no longer
- * needed: the data is back, the loss has stopped growing, or the backup is too old.
- * @param measured the files or bytes that are lost now; undefined if the backups could not be compared
+ * Updates the record of how much data has been lost since a reference backup was made. Returns undefined once that
+ * backup is no longer needed: the data is back, the loss has stopped growing, or the backup is too old.
+ * @param measured the number of lost files or bytes; undefined if the backups could not be compared
  */
 export function continuedBaseline(
   {progress}: BaselineHistory,
@@ -115,8 +115,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory has lost at least about 1% of its files since the previous backup. That is small, but adds up to
- * a large loss if it continues for 60 days.
+ * True if a directory has lost at least about 1% of its files since the previous backup. At that rate, the loss would
+ * become large within 60 days.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

@@ -52,8 +52,8 @@ export function contains(backup: IndexedBackup, file: FileEntry): boolean {
 /**
  * Compares two backups, and lists the files whose contents are only in the earlier one. A moved file does not count as
  * lost.
- * @param modified the paths with changed contents, for lists without checksums; by default, size and modification time
- * decide
+ * @param modified the paths whose contents have changed, used if the backups have no checksums. By default, changes are
+ * detected by size and modification time.
  */
 export function compare(
   earlier: IndexedBackup,
@@ -95,7 +95,8 @@ function withoutMoved(
   // rename a file, whereas ransomware changes it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
-  // Ransomware may keep the size and the time when it overwrites x.jpg or replaces it with x.jpg.locked.
+  // Ransomware can preserve a file's size and modification time when it encrypts x.jpg in place or replaces it with
+  // x.jpg.locked.
   const mayBeEncrypted = (file: FileEntry): boolean => {
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
@@ -117,10 +118,7 @@ function withoutMoved(
   })
 }
 
-/**
- * Returns a Bloom filter that tests whether a key belongs to one of these files. It wrongly accepts about one in eight
- * unknown keys.
- */
+/** Returns a Bloom filter for the lookup keys of the given files. Its false positive rate is about one in eight. */
 function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
   function slotOf(key: string): number {
@@ -146,9 +144,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // A file with new contents but the same modification time is normally corrupted. The exception is a file that was
-  // being written during the earlier backup, because it may have changed twice within one second. Clock skew can hide
-  // this exception, which causes at most one false notice.
+  // A file with new contents but an unchanged modification time is normally corrupted. But a file that was being
+  // written during the earlier backup might just have changed twice within one second. With clock skew, such a file can
+  // be misreported as corrupted, but only once.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes the changes in its write-ahead log. So its contents can change although
   // the database file's modification time stays the same.

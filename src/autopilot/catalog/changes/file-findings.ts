@@ -8,7 +8,10 @@ import {damagedTrees, tallyTrees} from './trees.js'
 import {criticalFileLosses} from './vital.js'
 import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
-/** One alert about lost files may keep at most this many backups from deletion. Further losses open a new alert. */
+/**
+ * The maximum number of backups that one alert about lost files protects from deletion. Further losses open a new
+ * alert.
+ */
 const MAX_HOLDS = 4
 
 export interface FileContext {
@@ -57,8 +60,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // Files that disappeared gradually may be spread over several old backups. Protect each backup that is needed to
-      // restore them from deletion.
+      // Files that disappeared gradually might be spread over several old backups. Keep every backup that is needed to
+      // restore them.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -150,8 +153,8 @@ function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolea
 }
 
 /**
- * Adds a data loss problem to the list of open problems. If one is already open for the same directory, the two are
- * merged, and the backups that either one needs stay protected from deletion.
+ * Adds a data loss problem to the list of open problems, or merges it into an open one for the same directory. The
+ * merged problem protects the backups of both from deletion.
  */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
@@ -168,8 +171,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Updates the file count in a data loss report. Of the backups kept for that report, the one with the most lost files
- * supplies the count, and is listed first.
+ * Recounts the lost files in a data loss alert. The alert can protect several old backups. The backup that contains the
+ * most lost files determines the count, and is listed first.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

@@ -28,7 +28,7 @@ interface Page {
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** Maps the ID of each file path to the row with that file's most recently added metadata. */
+  /** For each path ID, the number of the row that holds the file's latest metadata. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -55,15 +55,18 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // If the file is unchanged since its last stored entry, return that entry's row to save memory. The duplicate row
-    // just written is overwritten by the next call.
+    // If the file's metadata is unchanged, reuse its existing row to save memory. The next call overwrites the
+    // duplicate row that was just written.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row
     return this.rowCount++
   }
 
-  /** Returns the file entry in a row. Each call creates a new object, so compare entries by path and not with `===`. */
+  /**
+   * Returns the file metadata stored in a row. Each call creates a new object, so compare the results by path and not
+   * with `===`.
+   */
   at(row: number): FileEntry {
     return new Row(this.#paths, this.#pageOf(row), startOf(row))
   }
@@ -77,8 +80,8 @@ export class FileStore {
   }
 
   #addPath(path: string): number {
-    // Successive backups list their files in mostly the same order. So first try the path that follows the previous
-    // one, which is faster than a map lookup.
+    // Successive backups list their files in mostly the same order. So first guess that this path has the next ID in
+    // sequence, which is faster than a map lookup.
     let id = this.#paths[this.#lastId + 1] === path ? this.#lastId + 1 : this.#ids.get(path)
     if (id === undefined) {
       id = this.#paths.push(path) - 1
@@ -150,6 +153,7 @@ function numberAt({view}: Page, offset: number): number | undefined {
 
 function writeChecksum(bytes: Buffer, offset: number, checksum: string): void {
   if (bytes.write(checksum, offset, CHECKSUM_BYTES, 'hex') === CHECKSUM_BYTES) return
-  // Hash a malformed checksum, so that two different malformed values do not compare as equal.
+  // If a file's checksum is not valid hex, store a hash of its text instead. Different invalid checksums then still
+  // compare as different.
   createHash('sha256').update(checksum).digest().copy(bytes, offset, 0, CHECKSUM_BYTES)
 }

@@ -16,14 +16,14 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * The autopilot learns from each backup which files are deleted routinely. This is the run ID of the last backup that
-   * it learned from, so that no backup is counted twice.
+   * The run ID of the last backup that was analyzed to learn which files are deleted routinely. This prevents analyzing
+   * a backup twice.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
   /**
-   * Directories in which the user has acknowledged that files were lost. They are no longer compared with backups from
-   * before `time`.
+   * Directories whose lost files the user has acknowledged. Each directory is no longer compared with backups that are
+   * older than its `time` field.
    */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
   /**
@@ -45,7 +45,7 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly components: readonly Component[]
   readonly history: FileHistory
   readonly findings: readonly Finding[]
-  /** The alerts about entire disks, volumes or paths. Their files get no separate alert about lost files. */
+  /** The alerts about entire disks, volumes or paths. Lost files inside those get no additional alert. */
   readonly componentFindings: readonly FindingDraft[]
 }
 
@@ -62,7 +62,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
   const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
   const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchangedDraft(finding))
 
-  // When the user restores lost files, their damaged versions are overwritten. Do not report that as a new data loss.
+  // Restoring lost files overwrites their damaged versions. Do not report that as a new data loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
   const restoredPaths = new Set<string>()
   for (const files of restored) for (const {path} of files) restoredPaths.add(path)
@@ -117,8 +117,8 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
 }
 
 /**
- * Reclassifies "corrupted" files as edited if the same thing has happened to them before. Some programs change a file
- * without updating its modification time. Edits are reported only if they affect many files.
+ * Treats a file that looks corrupted as edited if it has looked corrupted before. Some programs change a file without
+ * updating its modification time. Edited files are reported only if there are many of them.
  */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
   if (rewritten.size === 0) return comparison
@@ -157,8 +157,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
 
 /** Returns the earlier backups that the new backup is compared with to find lost files, newest first. */
 function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
-  // A disk that was missing may come back with only some of its files. Before closing the alert, compare once more with
-  // the last backup from before the disk went missing.
+  // A disk that was missing might come back with only some of its files. So before closing the alert, compare its files
+  // with the last backup that was made before it went missing.
   const ending = findings
     .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
     .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
@@ -173,8 +173,8 @@ function referenceBackups({previous, history, findings, componentFindings}: File
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Keep reporting lost files on a disk, path or database even if the user has acknowledged another fault in it. Such a
-  // fault can last for a long time, and would hide any file loss until it is fixed.
+  // Acknowledging a general fault of a disk, path or database must not silence alerts about its lost files. Such a
+  // fault can last a long time, and would hide file losses until it is fixed.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))

@@ -19,8 +19,8 @@ interface GuestInput extends ComponentContext {
 }
 
 /**
- * Detects a guest that was replaced by a different one with the same name or VMID. Otherwise, retention would delete
- * the old guest's backups as the new guest's backups accumulate.
+ * Detects that a guest was replaced by a different one with the same name or VMID. If this went unnoticed, the new
+ * guest's backups would push the old guest's backups out of retention.
  */
 export function inspectIdentity({components, findings, previous, service}: ComponentContext): FindingDraft[] {
   const open = findings
@@ -76,11 +76,12 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // When a guest backup shrinks slightly, an earlier, larger backup is kept for comparison. Skip that if an alert about
-  // the size is already open, because that alert keeps a backup too.
+  // When a guest's backup size drops slightly, keep an earlier, larger backup to detect gradual data loss. This is
+  // unnecessary while an alert about the size is open, because such a backup is already kept for the alert.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
-    // Track the largest loss so far, so that a fluctuating backup size is not mistaken for a growing loss.
+    // Track the largest drop in backup size so far, so that a fluctuating size is not mistaken for continuing data
+    // loss.
     const recorded = history.progress?.find(({run}) => run === receipt.run)?.lost ?? 0
     return continuedBaseline(history, receipt, Math.max(recorded, receipt.sizeBytes - sizeBytes), now) ?? []
   })

@@ -49,8 +49,8 @@ export function shortHash(text: string): string {
 const JOURNAL = /-(?:journal|shm|wal)$/
 
 /**
- * Returns a predicate for paths whose changes are never reported: SQLite journal files, directories with a
- * `CACHEDIR.TAG`, and matches of `patterns`.
+ * Returns a predicate that matches the paths to ignore when comparing two backups: SQLite journal files, directories
+ * with a `CACHEDIR.TAG` file, and matches of `patterns`.
  * @param patterns absolute paths, or names that match at any depth; `*` and `?` match within one name
  * @param previous the files of the previous backup. Only its `CACHEDIR.TAG` files count, so that adding a tag cannot
  * hide lost files.

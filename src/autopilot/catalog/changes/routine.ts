@@ -6,13 +6,13 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * A group of files counts as a cache, where deletions are routine, once enough of them have been deleted. The total
- * number of deletions must reach the group's peak file count times this factor.
+ * A group of files counts as a cache once its total deletions reach this multiple of its highest file count. Deletions
+ * in a cache are routine.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
- * Even in folders where deletions are routine, a spike counts as unusual. A spike is a night with more deletions than
- * this multiple of the previous record.
+ * Deletions are unusual if their number exceeds the highest earlier number per backup times this factor. This applies
+ * even in folders where deletions are routine.
  */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
@@ -20,8 +20,8 @@ const PEAK_HALF_LIFE_MS = 365 * DAY_MS
 const MAX_GROUPS = 1000
 
 /**
- * Statistics on how many files disappear from a group of similar files, used to recognize routine deletions. All
- * numbers decay over time.
+ * Deletion statistics for a group of similar files, used to recognize routine deletions. The counts are gradually
+ * reduced, so that old deletions matter less.
  */
 export interface Turnover {
   readonly group: string
@@ -39,13 +39,17 @@ export interface Turnover {
 export interface ReportedTree {
   readonly path: string
   /**
-   * Modification time, in seconds, of the newest file that was left in the directory when its file loss was reported.
-   * Files up to this time count as permanent data. Newer files may be temporary.
+   * A cutoff time in seconds: files modified up to this time count as permanent data, and newer files might be
+   * temporary. It is the modification time of the directory's newest remaining file when the alert about lost files was
+   * raised.
    */
   readonly stableUntil: number
 }
 
-/** Assigns files to groups: the files of one type in one directory, or in directories whose names differ only in numbers. */
+/**
+ * Assigns a file to groups of similar files. Files are similar if they have the same type and directory. Numbers in
+ * directory names are ignored.
+ */
 export type Grouping = (file: FileEntry, isGone: boolean) => string[]
 
 export function grouping(reported: readonly ReportedTree[]): Grouping {
@@ -82,7 +86,8 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Skip groups of files with too few deletions to be a cache folder. This often avoids a slow pass over all files.
+  // Consider only the file groups with enough deletions to count as a cache. If there are none, this avoids a slow pass
+  // over all files.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -146,8 +151,8 @@ export function recordTurnover(
 }
 
 /**
- * Resets the deletion statistics for the folders of files that the user has restored. Those files evidently matter, so
- * future deletions in these folders should raise an alert instead of counting as routine.
+ * Resets the deletion statistics of the folders in which the user has restored files. Restoring shows that those files
+ * matter, so future deletions there should raise an alert instead of counting as routine.
  */
 export function forgetTurnover(
   turnovers: readonly Turnover[],

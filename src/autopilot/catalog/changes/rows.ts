@@ -21,8 +21,8 @@ const LOST_SHARE = 0.75
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the data directories of database servers that are checked for data loss by counting the rows in their dumps.
- * Comparing their files would not work, because those change constantly.
+ * Returns the data directories of database servers whose dumps have row counts. Data loss in these databases is
+ * detected by counting rows, because their files change constantly.
  */
 export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
@@ -42,8 +42,8 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
   )
   const opened = components.flatMap(({database, name}): FindingDraft[] => {
     const now = countsOf(name, components)
-    // Compare the database's row counts with the latest backup that has any. That may not be the previous backup,
-    // because a backup without a dump has no row counts.
+    // Compare the database's row counts with those in the latest backup that recorded them. That is not always the
+    // previous backup, because a backup without a dump has no row counts.
     const reference = earlier.find((receipt) => countsOf(name, receipt.components) !== undefined)
     if (now === undefined || reference === undefined || isVolatile(name)) return []
     const before = countsOf(name, reference.components)!

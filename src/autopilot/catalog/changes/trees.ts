@@ -4,8 +4,8 @@ import {isGone, type Loss} from './compare.js'
 import {parentOf} from './paths.js'
 
 /**
- * The minimum numbers of deleted and of overwritten files that are reported to the user. Smaller numbers are everyday
- * tidying and editing.
+ * How many files must be deleted, or overwritten, before the user is alerted. Smaller numbers are treated as everyday
+ * cleanup and editing.
  */
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
@@ -92,8 +92,8 @@ function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
   for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
   if (below.length === 0) return tree.isVital || isLargeLoss(rest)
   if (rest.total === 0) return below.length > 1
-  // When files disappear all over a media library, one folder crosses the alert threshold first. Report the parent
-  // folder once, instead of each sibling folder in turn.
+  // When files disappear all over a media library, its folders reach the alert threshold one after another. Report
+  // their parent folder once, instead of each folder in turn.
   const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
   return isSpreading || rest.gone * 2 > rest.total
 }

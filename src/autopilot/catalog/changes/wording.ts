@@ -29,8 +29,8 @@ export function subjectSince(path: string, {run}: Hold): string {
 }
 
 /**
- * Extracts the affected path or component name from the key that identifies a data loss report. `subjectSince` builds
- * these keys.
+ * Extracts the affected path or component name from the key of a data loss report. This is the inverse of
+ * `subjectSince`.
  */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
@@ -42,8 +42,8 @@ export function isOpen(finding: Finding): boolean {
 }
 
 /**
- * Converts an already reported backup problem back to a check result. A check returns this to keep the problem open and
- * unchanged.
+ * Converts a reported backup problem back to the form in which checks return problems. By returning it again, a check
+ * keeps the problem open and unchanged.
  */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}

@@ -64,8 +64,9 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Older versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after an
-    // upgrade, because users' scripts call them. A missing metrics token shows that an older version wrote the files.
+    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after
+    // an upgrade, because users' scripts call them. An upgrade is recognized by the missing metrics token, which those
+    // versions did not create.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {

@@ -79,7 +79,7 @@ export function sendTestAlert(
   {mayAsk, newTopic}: {readonly mayAsk: boolean; readonly newTopic: Secret | undefined},
 ): Async<void> {
   return safeTry(async function* () {
-    // ntfy keeps recent messages, so the app also shows an alert that was sent before the subscription.
+    // The test alert can be sent before the user subscribes to the ntfy topic, because ntfy keeps recent messages.
     yield* await sendTestMessage(channel, programs)
     command.progress.stop()
     if (newTopic !== undefined && command.runtime.stderr.isTTY) command.note(subscribeText(newTopic))

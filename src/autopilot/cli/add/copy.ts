@@ -104,7 +104,7 @@ export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddr
   return fail('already-exists', `${address} already ${use}`, {hint: 'Choose another disk, server or storage'})
 }
 
-/** Returns a warning if copies in a folder would be lost together with the system or with another destination. */
+/** Returns a warning if a folder for backup copies is on the system disk, or shares a disk with another destination. */
 export async function sharedDiskWarning(
   folder: string,
   name: string,
@@ -189,8 +189,8 @@ export function testCopy(
 ): Async<string> {
   const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
   return safeTry(async function* () {
-    // Test access to the guest backups only if the autopilot runs on this machine. In a container, it gets its own SSH
-    // access from `autopilot deploy`.
+    // Test access to the guest backups only if the autopilot runs on this machine. An autopilot in its own container
+    // gets separate SSH access from `autopilot deploy`.
     if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
     yield* prepareDestination(autopilot, destination)
     const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined

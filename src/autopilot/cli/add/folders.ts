@@ -50,7 +50,7 @@ export function checkReadable(folder: string, host: RemoteHost | undefined, prog
 }
 
 /**
- * Fails with `usage` if storing backups in one of the folders would stop the backups of a service, or exclude files from them.
+ * Fails with `usage` if a destination folder overlaps a service's files, so that its backups would fail or skip files.
  * @param folders destination folders on this machine, from `backupFolders`
  */
 export async function checkSeparate(

@@ -52,8 +52,8 @@ interface NewService {
 /** Base class for the `autopilot add` commands that add a service with file backups. */
 export abstract class AddServiceCommand extends AddCommand {
   /**
-   * Returns the prompt for the new service's path. If the path was given on the command line, the prompt for the name
-   * is skipped too.
+   * Returns the prompt for the new service's path. If the path is given on the command line, neither the path nor the
+   * name is asked for.
    */
   protected abstract pathQuestion(host: string | undefined): Question
 

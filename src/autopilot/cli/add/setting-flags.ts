@@ -97,8 +97,8 @@ function refusedSecretFlag(fileFlag: string) {
 }
 
 /**
- * Returns the prompts for choosing a channel or check type, and for the settings of that type. Secrets are asked for
- * separately, because these prompts echo the answers.
+ * Returns the prompts that ask for the type of a notification channel or health check, and for its settings. Secrets
+ * are asked for separately, because these prompts echo the answers.
  * @param asksOptional selects optional settings to ask for; used only if the type was not given on the command line
  */
 export function kindQuestions(

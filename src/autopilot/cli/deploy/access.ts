@@ -102,7 +102,10 @@ export class DeployedAccess extends Service {
       .andThen(() => forgetContainer(this.pve, container, options))
   }
 
-  /** True if the cluster still grants access to this autopilot container, no matter which machine deployed it. */
+  /**
+   * True if the cluster still grants access to the given autopilot container. It does not matter which machine deployed
+   * the container.
+   */
   isGranted(container: string): Async<boolean> {
     return this.granted().andThen(({tokens}) =>
       tokens.has(tokenOf(container))

@@ -280,8 +280,8 @@ export class Deployment {
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
     return inside.run('archive the autopilot state', pack).andThen((text) => {
-      // An interrupted deployment can leave a container without a state folder. In that case, do not overwrite the
-      // state that was saved on this machine earlier.
+      // After an interrupted deployment, the autopilot's container might have no state folder to archive. In that case,
+      // keep the state archive that is already on this machine.
       if (text !== 'packed') return okAsync(undefined)
       fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
       return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>
@@ -328,8 +328,8 @@ async function copyProgram(inside: DeployedContainer, file: string): Promise<Res
 }
 
 /**
- * Adds a hint to an SSH login failure. A likely cause is that the host sees the container under an address that the
- * key's `from=` restriction does not allow.
+ * Adds a hint to an SSH login failure. The likely cause is that the autopilot's container connects from an IP address
+ * that its SSH key's `from=` restriction does not allow.
  */
 function withAddressHint(problem: string): string {
   return problem.includes('Permission denied (publickey')

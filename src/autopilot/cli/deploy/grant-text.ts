@@ -4,9 +4,7 @@ import type {ApiGrant} from './grants.js'
 const WIDTH = 78
 const MAX_NAMES = 4
 
-/**
- * Warnings for privileges that allow more than the autopilot needs. Proxmox VE has no narrower alternatives to them.
- */
+/** Warnings about Proxmox VE privileges that are broader than the autopilot needs, but have no narrower alternative. */
 const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: string])[] = [
   [
     /^\/vms/,

@@ -30,8 +30,8 @@ const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random text that `deploy` writes into the notes of a new container. It identifies the container until the
- * setup has marked it with an ACL entry. A copy is kept in the comment of a Proxmox group.
+ * Matches the random text that `deploy` writes into the notes of a new container. The text identifies the container
+ * until `deploy` has marked the container with an ACL entry. The text is also saved in the comment of a Proxmox group.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
@@ -164,8 +164,8 @@ function checkName(guest: Guest, name: string): Result<Guest, Failure> {
 }
 
 /**
- * Refuses to deploy to a container that other users control, because they would get all secrets. Their permissions on
- * the VMID may even be older than the container.
+ * Refuses to deploy the autopilot to a container that other users control, because they would get all its secrets. Such
+ * users might have had permissions on the VMID before the container was created.
  */
 function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool' | 'vmid'>): Async<void> {
   const isOnGuest = ({path}: Grant): boolean =>

@@ -123,8 +123,8 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
-    // Hosts that are known to have the SSH key stay in the list if removing it failed, so that it can be retried. Other
-    // cluster nodes only cause a warning, because they probably never had the key.
+    // If removing the SSH key from a known host failed, keep that host on record for a retry. For unrecorded cluster
+    // nodes, only warn, because they probably never had the key.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
@@ -150,8 +150,9 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // Name the SSH forced-command script after its hash, so that no node runs an outdated version. All nodes share
-    // `authorized_keys`. A node that was offline during deployment lacks the new script, so it refuses every command.
+    // The autopilot's SSH key can run only this script on a node. The file is named after its hash, and all nodes share
+    // the `authorized_keys` line that names it. So a node that missed a deployment refuses every command instead of
+    // running an outdated script.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

@@ -15,7 +15,7 @@ export interface GuestFacts {
   readonly config?: Readonly<Record<string, unknown>>
   /** The Proxmox storages that receive the guest's backups and copies. */
   readonly backupStorages: readonly string[]
-  /** True if the guest has settings that require root, either to restore them or to remove them from a test guest. */
+  /** True if root access is needed to restore some of the guest's settings, or to remove them for a restore test. */
   readonly needsRoot: boolean
 }
 
@@ -55,8 +55,8 @@ export interface Need {
   /** The guest that the access is needed for. `vmid` is absent if the access is for guests that do not exist yet. */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
   /**
-   * Set if this access is only for guests that do not exist yet. `autopilot deploy` grants it in advance. If it is
-   * missing, no problem is reported.
+   * Set if this access is only for guests that do not exist yet. `autopilot deploy` grants such access in advance, but
+   * its absence is not reported as a problem.
    */
   readonly isAssumed?: true
 }
@@ -70,13 +70,16 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of the existing guests. These guests must not inherit the privileges that the autopilot is granted for
-   * future guests.
+   * The VMIDs of all guests, including those that the config file excludes. The privileges that the autopilot is
+   * granted for future guests must not apply to these.
    */
   readonly vmids: readonly number[]
   /** The services whose VMID is unknown. The autopilot cannot be granted privileges on their guests. */
   readonly notFound: readonly string[]
-  /** The services whose storages and bridges are unknown, because the guest is deleted or its node is offline. */
+  /**
+   * The services for which the guest's storages and network bridges are unknown, because the guest was deleted or its
+   * node is offline.
+   */
   readonly unread: readonly string[]
   /**
    * The operations that need root SSH access to the nodes. Each needs access to all nodes, because guests can migrate.
@@ -113,8 +116,8 @@ const EXPORT: Grants = [
  */
 const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Network', 'VM.Config.Options']
 /**
- * Privileges to restore over a container. VM.Backup alone would work, but without VM.Allocate the firewall rules are
- * not restored.
+ * The privileges needed to overwrite a container with a backup. VM.Backup alone would work, but restoring the firewall
+ * rules needs VM.Allocate.
  */
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
 /** Privileges to prepare a test VM: add a serial port, read it through the console, and detach the node's drives. */
@@ -196,7 +199,7 @@ function serviceUses(
   {release, zones}: ClusterFacts,
 ): Use[] {
   const {backup, restoreTest, type, update} = service
-  // Programs run in VMs through the guest agent, and in containers through `pct exec` on their node.
+  // To run a program in a VM, the autopilot uses the guest agent. For a container, it uses `pct exec` on the node.
   const isContainer = type === 'lxc'
   const agent = isContainer ? [] : release >= 9 ? ['VM.GuestAgent.Unrestricted'] : ['VM.Monitor']
   const uses: Use[] = [{purpose: 'monitoring', grants: [[own, 'VM.Audit']]}]
@@ -246,8 +249,8 @@ function storageGrant(storage: string): Grants[number] {
 }
 
 /**
- * Returns the privileges for a guest's storages, bridges and mapped devices. A restore checks each
- * (`check_restore_permissions` in qemu-server).
+ * Returns the privileges needed to use a guest's storages, bridges and mapped devices. Proxmox VE requires them for a
+ * restore (`check_restore_permissions` in qemu-server).
  */
 function resourceGrants(
   isContainer: boolean,

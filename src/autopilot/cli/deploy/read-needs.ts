@@ -16,7 +16,9 @@ import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.j
 import {isInCluster, targetsOf} from '../../settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
-/** The failure kinds for a guest that is deleted, invisible to the login, or has an ambiguous name. */
+/**
+ * The failure kinds of a guest lookup when the guest was deleted, the login cannot see it, or its name is ambiguous.
+ */
 const NOT_IDENTIFIED: ReadonlySet<string> = new Set(['ambiguous-name', 'not-found', 'permission'])
 
 /**
@@ -33,8 +35,8 @@ export function readNeeds(
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
     const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
-    // If the Proxmox storage of a backup destination cannot be determined, skip it, so that the other privileges are
-    // still listed. The next scan of the backups reports the problem.
+    // Skip a backup destination whose Proxmox storage cannot be determined, so that the remaining required privileges
+    // are still listed. The next scan of the backups reports the problem.
     const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
     return found.flat()
   }

@@ -24,8 +24,8 @@ interface Removal {
 }
 
 /**
- * The error kinds for a container that has the expected name but may belong to someone else. Any Proxmox user can give
- * a container that name.
+ * The error kinds that mean a container has the autopilot's name but might belong to someone else. Any Proxmox user can
+ * give a container that name.
  */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 

@@ -75,8 +75,8 @@ export interface GrantedHost extends ReachedHost {
 /** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
   /**
-   * The SSH hosts, sorted from least to most access. The order matters if two hosts share an `authorized_keys` file,
-   * because the last one determines the key's access.
+   * The SSH hosts, sorted by how much access the autopilot's key gets, lowest first. If two hosts share an
+   * `authorized_keys` file, the one listed last determines the key's access.
    */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
@@ -88,7 +88,10 @@ export interface SshGrants {
 /** The names that identify one autopilot's SSH key on a host. */
 export interface KeyNames {
   readonly comment: string
-  /** The forced command's folder, relative to `~/.ssh`. Unlike `authorized_keys`, it is not shared between nodes. */
+  /**
+   * The folder that holds the SSH key's forced command, relative to `~/.ssh`. Cluster nodes share `authorized_keys`,
+   * but not this folder.
+   */
   readonly folder: string
 }
 

@@ -72,7 +72,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
     const pve = yield* await autopilot.cluster()
     const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
     const missing = yield* unmetNeeds(pve, needs)
-    // A guest that seems to be missing may just have a new VMID, which the API token is not allowed to see.
+    // A guest that seems to be missing might have a new VMID, for which the API token has no permission.
     const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
     const problems = [
       ...(missing.length === 0
@@ -131,8 +131,8 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Leave out two kinds of privileges. The autopilot works without searching for guests that have no backups, and
-      // VM.GuestAgent.Audit is included in VM.GuestAgent.Unrestricted.
+      // Do not require two of the privileges. Searching for guests without backups is optional, and
+      // VM.GuestAgent.Unrestricted already includes VM.GuestAgent.Audit.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
@@ -165,8 +165,8 @@ function checkPrivileges(pve: Pve, needs: AccessNeeds, login: string): Async<voi
 }
 
 /**
- * Returns the privileges that the login lacks. Each ACL path is queried separately, because an entry on a guest, pool
- * or storage replaces the inherited ones.
+ * Returns the required privileges that the Proxmox login lacks. Each ACL path is queried separately, because
+ * permissions set on a guest, pool or storage replace the inherited ones.
  */
 function unmetNeeds(pve: Pve, needs: AccessNeeds): Async<PrivilegeNeed[]> {
   const certain = needs.privileges.filter(({isAssumed}) => !isAssumed)

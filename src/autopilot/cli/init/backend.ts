@@ -33,9 +33,9 @@ interface BackendChoice {
   readonly backend?: Backend | undefined
   readonly 'install-restic'?: boolean | undefined
   readonly root: string | undefined
-  /** True if the new config file has something to back up as files. */
+  /** True if the new config file needs file-based backups. */
   readonly storesFiles: boolean
-  /** True if the user is answering questions. */
+  /** True if `autopilot init` is running interactively. */
   readonly isAsked: boolean
   readonly uid: number | undefined
 }
@@ -102,8 +102,8 @@ async function installCommand(programs: Programs, uid: number | undefined): Prom
 }
 
 /**
- * Returns the backend that wrote the existing backups in a folder. It must be kept, because another backend would
- * neither list nor prune those backups.
+ * Returns the backend (restic or plain files) that wrote the existing backups in a folder. The new config must use the
+ * same backend, because the other one would neither list nor prune those backups.
  */
 async function existingBackend(root: string): Promise<Backend | undefined> {
   if (!(await isFolderResponsive(root))) return undefined

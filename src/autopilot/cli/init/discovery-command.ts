@@ -92,7 +92,7 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
 
   /**
    * True if the current cluster is a simulator.
-   * @param file a new config file for this cluster, for which the result is cached
+   * @param file path of the config file being created; the result is cached under this path
    */
   protected async usesSimulator(file?: string): Promise<boolean> {
     const context = await loadContext(this.environment, this.globals.context, () => {})

@@ -31,7 +31,9 @@ export interface Setup {
   readonly fileWords: string
 }
 
-/** The outcome of the first backup or of starting the daemon, both as JSON fields and as human-readable lines. */
+/**
+ * The outcome of a setup step (making the first backup, or starting the daemon), as JSON fields and as lines of text.
+ */
 export interface Proof {
   readonly fields: object
   readonly lines: readonly string[]

@@ -12,8 +12,8 @@ const text = z.string()
 const name = text.check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
 
 /**
- * Schema for a file path in a recovery bundle. It rejects paths that would overwrite the client's config, its login or
- * the signing key.
+ * Schema for a file path in a recovery bundle. It rejects paths that would overwrite the CLI's own config, its saved
+ * login or the signing key.
  */
 export const configPath = text.check(
   z.regex(/^(?:homelab-autopilot\.yaml|(?:services\.d|plugins\.d|secrets\/recovered)\/.+)$/),

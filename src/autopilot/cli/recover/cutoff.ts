@@ -32,9 +32,9 @@ interface CutoffFlagValues {
 }
 
 /**
- * Parses the flags for recovering after a break-in. Returns undefined without `--before`. The time is rounded to
- * seconds, so that a resumed recovery can repeat it exactly. Fails with `usage` if the other flags are used without
- * `--before`.
+ * Parses the flags for recovering after a break-in. Returns undefined if the break-in time (`--before`) is not given.
+ * That time is rounded down to seconds, so that it can be entered again exactly. Fails with `usage` if `--fingerprint`
+ * or `--trust` is used without `--before`.
  * @param now ms since 1970
  */
 export function cutoffOf(flags: CutoffFlagValues, now: number): Result<Cutoff | undefined, Failure> {

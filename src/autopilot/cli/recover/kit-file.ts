@@ -24,8 +24,9 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The contents of the config files. A recovery kit for a single backup destination normally omits them. It includes
-   * them if that destination is a local folder, which could be lost while a Proxmox Backup Server survives.
+   * The contents of the config files. A recovery kit for a single backup destination includes them only if that
+   * destination is a local folder. Such a folder could be lost while the guest backups on a Proxmox Backup Server
+   * survive.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(
@@ -41,8 +42,7 @@ export function kitYaml(content: KitContent): string {
 
 /**
  * Lists what someone who finds the recovery kit could do with it.
- * @param hasEncryptedBundle true if the recovery kit opens an encrypted destination, where the stored configuration
- * includes secrets
+ * @param hasEncryptedBundle true if the kit unlocks an encrypted destination, whose recovery bundle includes secrets
  */
 export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): string[] {
   const {config, destination = 'its destination', repository, signing_key: key, ssh, storages = []} = content

@@ -156,8 +156,8 @@ function kitDestination(
 }
 
 /**
- * Returns the password of a restic repository if it was generated automatically. Such a password is stored next to the
- * repository and differs for each disk, so a change does not make a printed recovery kit outdated.
+ * Returns the password of a restic repository if it was generated automatically. A printed recovery kit does not become
+ * outdated when this password changes, because each disk stores its own password next to the repository.
  */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -181,7 +181,7 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // Also put the config files in the recovery kit if they are backed up to a local folder while guests go to a
+    // Include the config files in the recovery kit if their backup is in a local folder and the guest backups are on a
     // Proxmox Backup Server. A disaster could destroy that folder and leave only the guest backups.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
@@ -224,8 +224,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the recovery kit's section about Proxmox storages. The section is empty if it is not needed, because the kit
- * already unlocks a destination with all guest backups and an encrypted copy of the storage keys.
+ * Returns the recovery kit's section about Proxmox storages. The section is empty if the kit already unlocks a
+ * destination that holds all guest backups and an encrypted copy of the storage keys.
  */
 async function storageDraft(
   autopilot: Autopilot,
@@ -328,6 +328,6 @@ export function protectOutput(): void {
     const stats = fs.fstatSync(STDOUT)
     if (stats.isFile()) fs.fchmodSync(STDOUT, stats.mode & 0o700)
   } catch {
-    // The permissions cannot be changed if the output file belongs to another user.
+    // Ignore the error. The output file might belong to another user, so that its permissions cannot be changed.
   }
 }

@@ -22,8 +22,8 @@ import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
- * Temporary file that lists the guests to recover. It is needed because the new cluster is still empty, so `guests:
- * all` would find none. The file is not installed with the config.
+ * Temporary config file that lists the guests to recover. The setting `guests: all` would find none, because the new
+ * cluster is still empty. This file is left out when the recovered config is installed.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
@@ -44,9 +44,9 @@ export interface Installed {
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * Path of the temporary config file for the recovery. It is the recovered config, changed to use the new cluster and
-   * the recovered signing key, and to list each guest explicitly. Recovering from the same source always gives the same
-   * path.
+   * Path of the temporary config file for the recovery. This is a copy of the recovered config that uses the new
+   * cluster and the recovered signing key, and lists each guest explicitly. The path is the same for every recovery
+   * from the same source.
    */
   readonly configFile: string
   /**
@@ -54,9 +54,9 @@ export interface OpenedRecovery {
    */
   readonly destination?: string | undefined
   /**
-   * Installs the recovered config, its secrets and the signing key at their default paths. Safe to repeat. `edit`
-   * transforms the config files. After a break-in, the signing key is not installed. The next backup then creates a new
-   * key, which invalidates any forged signatures.
+   * Installs the recovered config, its secrets and the backup signing key at their default paths. Safe to repeat.
+   * `edit` transforms the config files. After a break-in, the old signing key is left out, because the intruder could
+   * sign backups with it. The next backup creates a new key.
    */
   install(edit?: (text: string) => string): Result<Installed, Failure>
 }
@@ -135,8 +135,8 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const context = (await currentContext(environment, host.context))?.name
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
-    // Do not report this destination's login as missing from the recovered config, because the recovery kit supplied
-    // it.
+    // Do not report this destination's credentials as missing from the recovered config, because the recovery kit
+    // supplied them.
     const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
@@ -178,7 +178,10 @@ function isLoginOf(position: number, lack: string): boolean {
   return lack.includes(`${section}.repository`) || lack.includes(`${section}.environment_file`)
 }
 
-/** Reads the recovery bundle using a temporary config with only this destination, and a separate state database. */
+/**
+ * Reads the recovery bundle from a backup destination. Uses a temporary config file that names only that destination,
+ * and a separate state database.
+ */
 function readFrom(
   host: RecoveryHost,
   folder: string,

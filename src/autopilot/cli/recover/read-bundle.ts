@@ -58,9 +58,10 @@ export function loadConfig({environment, signal}: RecoveryHost, file: string | u
 }
 
 /**
- * Returns the address and login of the folder or repository in `--from`, using restic's environment variables. Fails
- * with `not-found` if the value is neither.
- * @param existing the config on this machine, for the hint
+ * Returns the location and credentials of the backup folder or restic repository named by the `--from` flag.
+ * Credentials come from restic's environment variables. Fails with `not-found` if there is no such folder and the value
+ * is not a repository address.
+ * @param existing the config on this machine, used for the error hint
  */
 export async function accessFrom(
   from: string,

@@ -16,7 +16,7 @@ import {SECRETS, YAML_STYLE, type ConfigFile} from './portable-config.js'
 export interface DestinationConfig {
   readonly keys: Readonly<Record<string, string>>
   readonly files: readonly ConfigFile[]
-  /** True if writing to the destination requires a password that is not stored at the destination. */
+  /** True if the destination is encrypted with a password that is not stored next to the backups. */
   readonly isEncrypted: boolean
 }
 

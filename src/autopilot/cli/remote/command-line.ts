@@ -18,8 +18,8 @@ export interface TypedCommand {
 }
 
 /**
- * Flags that select the config file and cluster on this machine. They are not forwarded, because the container has only
- * one of each.
+ * Flags that select a config file or cluster on this machine. They are not forwarded to the autopilot's container,
+ * which has only one config file and one cluster.
  */
 const SELECTORS = new Set(['context', 'file', 'local', 'no-project'])
 
@@ -58,7 +58,10 @@ export function isLocal({flags, id}: TypedCommand): boolean {
   return flags['local'] === true || ALWAYS_LOCAL[id]?.(flags) === true
 }
 
-/** Returns the flag that would read or write a path on this machine, e.g. `--to`. */
+/**
+ * Returns the name of a flag, such as `--to`, that makes the command read or write a path on this machine. Undefined if
+ * there is none.
+ */
 export function localPathFlag({definitions, flags, id}: TypedCommand): string | undefined {
   const named = Object.entries(definitions).find(
     ([name, flag]) =>
@@ -86,7 +89,10 @@ export function remoteArguments({definitions, flags, id, jsonFields, tokens}: Ty
   return [...id.split(':'), ...(needsSeparator ? [...options, '--', ...args] : [...args, ...options])]
 }
 
-/** Returns the environment variables to forward as `NAME=VALUE`: those that set flags or affect terminal output. */
+/**
+ * Returns the environment variables to forward to the autopilot's container, as `NAME=VALUE`. Only variables that set
+ * flags or affect terminal output are included.
+ */
 export function remoteVariables(
   {definitions}: TypedCommand,
   env: Readonly<Record<string, string | undefined>>,

@@ -28,8 +28,8 @@ const WITH_SIGNALS = `exec 3<&0
 { read -r name <&3; kill -s "\${name:-INT}" $$; } >/dev/null 2>&1 &
 exec "$@" </dev/null 3<&-`
 /**
- * Wrapper script that redirects stdout to a file, because a remote terminal would mix stdout with prompts and progress.
- * The file is private and in memory, because it can hold a recovery kit.
+ * Wrapper script that redirects a remote command's stdout to a file, because the terminal would mix it with prompts and
+ * progress. The file is private and kept in memory, because the output can be a recovery kit with passwords.
  */
 const TO_FILE = `trap 'rm -f "$0"' HUP; trap : INT; (umask 077; : >"$0") && "$@" >"$0"`
 const FROM_FILE = 'cat "$0" && rm "$0"'
@@ -93,8 +93,8 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
   const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
-  // Do not suggest creating the recovery kit on this machine with `--local`, because only the autopilot's container has
-  // up-to-date data for it.
+  // For the recovery kit, do not suggest `--local`. The kit needs up-to-date data, which only the autopilot's container
+  // has.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit

@@ -8,7 +8,7 @@ import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 
-/** Records the container that a config file on this machine is deployed to. */
+/** A record of the container to which the autopilot was deployed with one of this machine's config files. */
 export interface DeploymentRecord {
   /** Absolute path of the config file. */
   readonly file: string
@@ -16,13 +16,19 @@ export interface DeploymentRecord {
    * Name of the container. Its VMID and node are looked up on each use, because a restore or migration can change them.
    */
   readonly name: string
-  /** The cluster's context name. Absent if the login comes from the config file or the environment. */
+  /**
+   * The name of the saved cluster connection (context). Absent if the login comes from the config file or the
+   * environment.
+   */
   readonly context?: string
   /** Checksum (`digestOf`) of the config file at the time of the deployment. */
   readonly digest: string
 }
 
-/** Returns the fields that identify the deployment of a config file to the container `name`. */
+/**
+ * Returns the fields that identify a deployment of the autopilot: the config file, the container name and the cluster
+ * context.
+ */
 export function identityOf(
   {file, login}: Pick<AutopilotSettings, 'file' | 'login'>,
   context: string,
@@ -32,7 +38,10 @@ export function identityOf(
   return {file, name, ...(isSaved && {context})}
 }
 
-/** Returns the deployment of a config file. Fails with `config-invalid` if the records cannot be read. */
+/**
+ * Returns the record of where the autopilot was deployed with this config file. Fails with `config-invalid` if the
+ * records cannot be read.
+ */
 export function deploymentOf(environment: AppEnvironment, file: string): Result<DeploymentRecord | undefined, Failure> {
   return readRecords(environment).map((records) => records.find((record) => isSameFile(record.file, file)))
 }

@@ -132,7 +132,8 @@ function askForToken(c: Context, failedAttempt: LoginAttempt | undefined): Respo
 
 function scopeRefusal(c: Context, token: Token): Failure | undefined {
   const routes = matchedRoutes(c).filter(({method}) => method !== 'ALL')
-  // Require the `view` scope for unknown URLs. A visitor who has that scope then gets an error page.
+  // Unknown URLs require only the `view` permission, so that anyone who can view the dashboard gets the normal error
+  // page.
   const scopes =
     routes.length === 0 ? ['view' as const] : routes.map(({method, path}) => ROUTE_SCOPES[`${method} ${path}`])
   for (const scope of scopes) {

@@ -2,7 +2,7 @@ import {createHash, timingSafeEqual} from 'node:crypto'
 
 import {dictionary} from '../../../domain/dictionary.js'
 
-/** Token scopes, from least to most access. Each scope includes the ones before it. */
+/** The access levels (scopes) of a dashboard token, from lowest to highest. Each scope includes the lower ones. */
 export const SCOPES = ['metrics', 'view', 'act'] as const
 export type Scope = (typeof SCOPES)[number]
 

@@ -9,8 +9,8 @@ const MINUTE_MS = 60_000
 /** Refresh interval for a page that shows work in progress. */
 const PROGRESS_MS = 2000
 /**
- * The URL prefix of this browser session. The session cookie is valid only below it. Empty if there is no session
- * because a proxy adds a token to each request.
+ * The URL path prefix of this browser session. The session cookie is valid only for URLs with this prefix. Empty if a
+ * proxy authenticates each request with a token, so that no session is needed.
  */
 const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 

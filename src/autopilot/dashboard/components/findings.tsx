@@ -41,7 +41,9 @@ interface FindingsProps {
   readonly findings: readonly OpenFinding[]
   /** True on the overview page, where each backup problem names its service and a long list is collapsed. */
   readonly isOverview?: boolean
-  /** True if the user can browse the files in the backup that was kept because of this problem. */
+  /**
+   * True if the dashboard can list the files of the backup that was kept from deletion because of a reported problem.
+   */
   readonly hasFiles?: boolean
   readonly clock: PageClock
 }

@@ -73,8 +73,8 @@ function statesByDay(
   // missing, because retention never deletes the newest backup.
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 
-  // Do not mark days before the first recorded backup attempt as missing. Their backups may simply have expired, and
-  // the state database may have been rebuilt since.
+  // In the calendar, do not show missing backups for days before the first recorded attempt. Backups from those days
+  // might have expired, and their records might have been lost when the state database was rebuilt.
   const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
   const backupTimes = [...stored, ...made].map(({time}) => time)
   const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)
@@ -137,7 +137,7 @@ function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since:
   }
 }
 
-/** Returns the date of a time in a time zone, as midnight UTC of that date in ms since 1970. */
+/** Converts a timestamp to its calendar date in a time zone. The date is returned as midnight UTC, in ms since 1970. */
 function localDay(time: number, timeZone: string): number {
   const {day, month, year} = clockOf(timeZone)((time - (time % QUARTER_HOUR_MS)) / 1000)
   return Date.UTC(year, month - 1, day)

@@ -65,8 +65,8 @@ export interface ServiceHistory {
   /** Number of health checks and failures per hour. */
   readonly checks: readonly CheckedHour[]
   /**
-   * The most recent health checks. A check without a response time has failed. Empty if the service has no response
-   * times at all.
+   * The most recent health checks. Failed checks have no response time. The list is empty if no check has a response
+   * time.
    */
   readonly last: readonly {readonly time: number; readonly responseMs?: number}[]
   /** Average response time for each interval of the chart. */

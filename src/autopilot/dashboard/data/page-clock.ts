@@ -17,7 +17,9 @@ export class PageClock {
     return formatFor(this.timeZone).format(time)
   }
 
-  /** Returns `at 03:30` for today and the next 24 hours, and otherwise `on 31 Jan 2026, 03:30`. */
+  /**
+   * Formats a time as `at 03:30` if it is today or within the next 24 hours, and otherwise as `on 31 Jan 2026, 03:30`.
+   */
   at(time: number): string {
     const [day, hour] = this.text(time).split(', ')
     const isSoon = time > this.now && time - this.now < DAY_MS

@@ -69,8 +69,8 @@ function outageTitle(name: string, state: string | undefined): string {
 }
 
 /**
- * Returns the copy destinations that are offline. A destination is omitted while all of its copies are still ok, as
- * with a backup disk that was unplugged on purpose.
+ * Returns the offline copy destinations that have a problem with at least one copy. Being offline is not enough,
+ * because a backup disk can be unplugged on purpose.
  */
 function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
   return [...offline].flatMap(([destination, detail]) => {

@@ -12,7 +12,9 @@ import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
 
 export const THIS_MACHINE = 'this machine'
-/** Proxmox VE updates its list of guests every 10 seconds, so the list can show the state from before a start or a stop. */
+/**
+ * How far Proxmox VE's guest list can lag behind a guest's start or stop. The list is refreshed only every 10 seconds.
+ */
 const GUEST_LIST_LAG_MS = 15_000
 
 /** The data that pages show about a service in addition to its status. */
@@ -33,13 +35,13 @@ export interface ServiceContext {
   /** When the primary destination was last scanned successfully, in ms since 1970. */
   readonly scannedAt: number | undefined
   /**
-   * Maps the ID of each open backup problem to the backup that is protected from deletion, so that the affected data
-   * can be restored from it.
+   * For each unresolved backup problem, by ID: the backup from which the affected data can be restored. That backup is
+   * protected from deletion.
    */
   readonly held: ReadonlyMap<string, Backup>
   /**
-   * If the service's files were fully restored in place, the ID of the backup that was used. Undefined once the service
-   * has been backed up again.
+   * The ID of the backup from which all of the service's files were restored in place. Undefined if there was no such
+   * restore since the service's last backup.
    */
   readonly restoredBackup: string | undefined
 }

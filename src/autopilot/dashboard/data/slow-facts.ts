@@ -15,12 +15,12 @@ const MAX_AGE_MS = 5 * 60_000
 /** The dashboard data that is too slow to compute during a request. */
 export class SlowFacts {
   /**
-   * The storage space that each backup method would need. It is measured only daily and after the settings change, because that reads samples
-   * of the data.
+   * The storage space that each backup method would need. Measuring this reads samples of the data, so it is done only
+   * once a day and after the settings change.
    */
   readonly estimate: BackgroundValue<StorageEstimate>
   readonly forecasts: BackgroundValue<readonly DestinationForecast[]>
-  /** The backups that would survive each disaster. Computing them costs one API request per guest. */
+  /** For each disaster scenario, the backups that would survive it. Computing this takes one API request per guest. */
   readonly survival: BackgroundValue<readonly Scenario[]>
   readonly #addresses = new Map<string, BackgroundValue<readonly string[]>>()
 

@@ -7,8 +7,8 @@ import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
 
 /**
- * Texts for the dashboard's two restore pages: to a new folder or guest, and in place. Each has an explanation and a
- * link to the other page.
+ * Texts for the dashboard's two restore pages. One page restores to a new folder or guest, and the other restores in
+ * place. Each has an explanation and a link to the other page.
  */
 const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
   restore: {

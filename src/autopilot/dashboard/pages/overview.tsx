@@ -119,7 +119,7 @@ function protectionSummary(services: readonly ServiceView[]): string {
   ].join(' · ')
 }
 
-/** Shows the age of the data on the page. */
+/** Shows how long ago the health checks ran and the backup destinations were scanned. */
 function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
   const checks = services.flatMap(({checkedAt}) => (checkedAt === undefined ? [] : Date.parse(checkedAt)))
   const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])

@@ -16,7 +16,10 @@ import {Page} from '../components/layout.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {PageClock} from '../data/page-clock.js'
 
-/** The headline of the storage page warns about a storage that is expected to be full within this many days. */
+/**
+ * If a storage is expected to be full within this many days, the dashboard's storage page shows a warning in its
+ * headline.
+ */
 const SOON_DAYS = 90
 
 interface StorageProps {

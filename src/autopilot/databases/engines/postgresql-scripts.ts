@@ -153,8 +153,9 @@ export PGDATABASE="$1"
 exec pg_dump --no-password --create --no-tablespaces --lock-wait-timeout=600000 $restrict`
 
 /**
- * Shell script that prints a tar archive of the files in the PostgreSQL data directory $1 that neither initdb nor the
- * dump recreates.
+ * Shell script that writes PostgreSQL's configuration files to stdout as a tar archive. It includes the files that
+ * neither initdb nor a dump recreates.
+ * $1: data directory
  */
 export const PACK_CONFIGURATION = `
 cd "$1" || exit

@@ -129,7 +129,8 @@ function dump(folder: string, only: string | undefined, run: RunLoggedIn, shell:
 
 function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCounts> {
   const {dataPath = ''} = shell
-  // The path of a socket is limited to about 100 bytes, so it cannot be in the data directory.
+  // Put the PostgreSQL socket in /tmp instead of the data directory, because socket paths are limited to about 100
+  // bytes.
   const socketFolder = `/tmp/homelab-postgresql-${randomUUID()}`
   const loading = safeTry(async function* () {
     const settings = SETTINGS.safeParse(contents.settings).data

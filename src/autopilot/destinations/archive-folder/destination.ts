@@ -17,7 +17,8 @@ import {beginUpload, removeBackup} from './upload.js'
 
 /**
  * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed
- * archive, a list of its files, and a signed manifest. Others may be able to write to the folder.
+ * archive, a list of its files, and a signed manifest. The folder is untrusted, because other users might have write
+ * access.
  */
 export const archiveFolder: DestinationKind = {
   matches: ({destination: {backup}}) => backup.backend === 'files' && backup.root !== undefined,

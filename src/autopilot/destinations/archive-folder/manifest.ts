@@ -21,7 +21,10 @@ const manifestSchema = z.object({
   version: z.literal(1),
   service: z.string(),
   run: z.string(),
-  /** A random value that tells the stored copies of one backup apart. Absent in older backups. */
+  /**
+   * A random value that differs between the stored copies of the same backup. Absent in backups from older homelab
+   * versions.
+   */
   nonce: text,
   configFile: text,
   computer: text,
@@ -113,8 +116,9 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // Build an ID for the archive file, to tell a real copy from the same file seen through a second mount point. A copy
-  // has a different nonce or ctime. On filesystems with coarse timestamps, such as FAT, add the disk ID too.
+  // Build an ID for the archive file, to distinguish a real copy from the same file seen through a second mount point.
+  // A real copy has a different nonce or ctime. On filesystems such as FAT, the ctime is too coarse for that, so
+  // include the disk ID too.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {

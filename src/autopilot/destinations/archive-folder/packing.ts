@@ -76,7 +76,7 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
   let inputError: Error | undefined
   async function feed(): Promise<void> {
     for await (const chunk of input) {
-      // Wait for each write to finish, so that the input can reuse its buffer.
+      // Wait for each write to finish, because the input stream might reuse its buffer for the next chunk.
       const error = await new Promise((done) => child.stdin.write(chunk, done))
       // A write fails only if the program has exited. Ignore the error, because the exit status is more informative.
       if (error) return

@@ -167,8 +167,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // Wrap the chunks in a second generator. If the consumer fails, `Readable.from` throws its error into this wrapper
-  // instead of the original generator, where it would look like a read error.
+  // Wrap the generator that reads the backup in a second one. `Readable.from` throws the consumer's errors into its
+  // source generator. Without the wrapper, they would be mistaken for read errors.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

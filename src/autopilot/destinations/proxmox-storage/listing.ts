@@ -21,7 +21,7 @@ import {
   type StorageContext,
 } from './volumes.js'
 
-/** Where the backups of a service are expected. */
+/** The Proxmox storage and VMID under which a service's backups should be found. */
 interface Location {
   /**
    * The service's guest. Undefined if the guest was deleted. In that case, its backup storage and VMID may be unknown
@@ -44,8 +44,8 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     // If the guest has no backups, also list backups with the same service name but a different VMID. They may be the
     // only ones left after the guest or the state database was lost.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
-    // Search the other storages only on behalf of the primary destination. For a copy destination, the search would
-    // find the original backups and mistake them for copies.
+    // Search all Proxmox storages only when listing the primary destination. When listing a copy destination, the
+    // search would mistake the original backups for copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
     const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
@@ -88,8 +88,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
 }
 
 /**
- * Fails if another configured destination uses the same Proxmox storage. Comparing their backups would not reveal that
- * while both are empty.
+ * Fails if two configured destinations use the same Proxmox storage. Compares storage names, because comparing backup
+ * lists would not detect this while the storage is empty.
  */
 async function checkDistinct(context: StorageContext, guest: Guest, storage: string): Promise<Result<void, Failure>> {
   for (const other of targetsBefore(context.autopilot.settings, context).filter(isProxmoxStorage)) {
@@ -114,8 +114,8 @@ function listExpected(
     const [type] = guestSelector(context.service)
     const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
     const volumes = markedVolumes(context, backups)
-    // Fail if a node's backups cannot be listed, because a migrated guest leaves its backups on its former node. If all
-    // recorded backups were found, only the guest's current node has to respond.
+    // Fail if the backups on any node cannot be listed, because a migrated guest leaves its backups on its former node.
+    // Exception: if all recorded backups were found, only the guest's current node has to respond.
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))

@@ -12,8 +12,8 @@ import type {MarkedVolume, StorageContext} from './volumes.js'
 type Config = Readonly<Record<string, unknown>>
 
 /**
- * The IDs of backup volumes, split into those of this guest (`own`) and those of other guests (`foreign`). A volume is
- * in neither set if that could not be determined.
+ * The volume IDs of Proxmox backups, split into backups of this guest (`own`) and of other guests (`foreign`). A backup
+ * whose guest is unknown is in neither set.
  */
 export interface Ownership {
   readonly own: ReadonlySet<string>
@@ -21,8 +21,8 @@ export interface Ownership {
 }
 
 /**
- * Limits how many backups have their guest configuration read each time backups are listed. The configuration shows
- * which guest a backup belongs to. The remaining backups are checked the next time.
+ * Maximum number of guest configurations to read from backups in one scan of a storage. A backup's configuration shows
+ * which guest it belongs to. The next scan checks the remaining backups.
  */
 const MAX_CONFIG_READS = 32
 
@@ -41,9 +41,9 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // A backup belongs to this installation if its notes contain the ID of one of our runs. There are two exceptions. If
-  // the guest was deleted, no notes are trusted. If the run already has a recorded backup, the notes must have been
-  // copied, because a run makes only one backup per storage.
+  // A backup belongs to this installation if its notes contain the ID of one of our runs. Do not trust the notes if the
+  // guest was deleted. Also do not trust them if that run already has a recorded backup: a run makes only one backup
+  // per storage, so the notes must have been copied.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -57,8 +57,8 @@ export async function ownershipOf(
 }
 
 /**
- * Returns the configuration of the service's guest, which is used to decide whether unknown backups belong to that
- * guest. It is read from a known backup if possible, because the VMID may now belong to another guest.
+ * Returns a guest configuration to compare unknown backups with, to decide whether they belong to the service's guest.
+ * The configuration comes from a known backup if possible, because the VMID might now belong to another guest.
  */
 async function referenceConfig(
   context: StorageContext,

@@ -36,7 +36,10 @@ interface Compressor {
   readonly compression?: Compression
 }
 
-/** Compressors by file extension. No destination can store lzo, so an lzo archive is only offered decompressed. */
+/**
+ * The compression programs, by archive file extension. Archives in lzo format are always decompressed for copying,
+ * because no backup destination supports lzo.
+ */
 const COMPRESSED = dictionary<Compressor>({
   gz: {program: 'gzip', compression: 'gzip'},
   lzo: {program: 'lzop'},
@@ -96,7 +99,8 @@ export function openBackup(
       context.pve
         .service(BackupChangeService)
         .show(volume)
-        // If the full notes cannot be read, use their first line from the listing instead of failing the copy.
+        // If the backup's full notes cannot be read, copy the backup anyway. Use the first line of the notes, which the
+        // storage listing provides.
         .orElse(() => okAsync(volume))
         .map(({notes}) => ({volume: nameOf(receipt.id), ...defined({notes: notes?.slice(0, MAX_NOTES_LENGTH)})})),
   }))
@@ -104,8 +108,7 @@ export function openBackup(
 
 /**
  * Fails with `not-supported` if a backup on Proxmox Backup Server would have to be copied as an archive file. That
- * server stores chunks instead of archives, so the only way to get a copy is to back up the guest again to another
- * storage.
+ * server stores chunks instead of archives. To get a second copy, the guest must be backed up again to another storage.
  */
 export function checkCopyable(
   context: StorageContext,

@@ -158,8 +158,8 @@ function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump
 }
 
 /**
- * Computes the checksum of a new vzdump archive that will be copied later. The checksum detects an archive that was
- * tampered with before the copy is made and signed. Returns undefined without SSH access to the node.
+ * Computes the checksum of a new vzdump archive that will be copied to another destination. The checksum reveals any
+ * tampering between the backup and the copy. Returns undefined if there is no SSH access to the node.
  */
 async function checksumForCopies(context: StorageContext, volume: MarkedVolume): Promise<string | undefined> {
   const {autopilot, destination, service} = context

@@ -69,8 +69,8 @@ export function storageOf(
 }
 
 /**
- * Returns the VMID that the guest had before a break-in. The recovery uses it to find backups, because an intruder may
- * have changed their notes. Undefined unless recovering from a break-in with an immutable storage.
+ * Returns the VMID that the guest had before a break-in. The recovery then finds backups by VMID, because the intruder
+ * might have changed their notes. Returns undefined if there was no break-in, or if the storage is not immutable.
  */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
@@ -143,8 +143,8 @@ async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Bac
   // Identify a backup by its file name and notes, in order to detect two storages that mount the same network share. A
   // real copy has different notes, because the notes include the storage name.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
-  // A sync job preserves the name and notes of a backup, so only the datastore distinguishes the copy from the
-  // original.
+  // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
+  // copy from the original.
   const options = (await reads.definition(storage))?.options
   if (options === undefined) return volume
   return [options['server'], options['port'], options['datastore'], options['namespace'], nameOf(volume)].join(' ')

@@ -9,8 +9,8 @@ import {creditBudget, isSelected, nextRead, type Selection} from './read-back/sl
 import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type CheckedRepository} from './repair.js'
 
 /**
- * Listing backups also verifies changed repository files, but only up to this many bytes, because the user is waiting.
- * This is about two minutes of reading on a hard disk.
+ * The maximum number of bytes of changed repository files to verify while the user waits for a list of backups. A hard
+ * disk reads this much in about two minutes.
  */
 const MAX_LISTING_BYTES = 2e10
 
@@ -72,8 +72,8 @@ export function check(checked: CheckedRepository, data: Selection, isUrgent = fa
     }
 
     memory.recordDamage(cause)
-    // If the repository was already known to be damaged, verify all of its files. This `restic check` read only part of
-    // the data, and may have missed that damage.
+    // If the repository was already known to be damaged, verify all of its files. The latest `restic check` read only
+    // part of the data, so it might have missed the known damage.
     const earlier = hadDamage && data !== 'all' ? yield* folder.findDamaged(yield* folder.scan()) : []
     yield* repair(checked, folder, [...earlier, ...(yield* damagedFiles(folder, stderr))])
     memory.damage = 'no'
@@ -106,12 +106,12 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
       return ok([])
     }
 
-    // Ignore restic's snapshot files when checking the repository for deleted files. Every backup deletes one such
-    // file, because restic replaces it when the snapshot's tags change.
+    // Ignore restic's snapshot files when checking the repository for deleted files. They are deleted routinely: every
+    // backup changes its snapshot's tags, and restic then replaces the snapshot file.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // Count overwritten repository files as still present. Their new ctime would otherwise exclude them from the count,
-    // as if they had been deleted.
+    // Count damaged repository files as still present. An overwritten file has a new ctime, so the ctime test alone
+    // would treat it as deleted.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -132,8 +132,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
 
 /**
  * Records and repairs damaged files in a local repository.
- * @param mayDefer leave damaged packs in place until the next backup or check, so that a restore can salvage their
- * intact files
+ * @param mayDefer true to postpone the repair until the next backup or check, so that a restore can still read the
+ * intact parts of damaged pack files
  */
 function handleDamaged(
   checked: CheckedRepository,

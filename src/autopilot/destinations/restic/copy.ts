@@ -33,14 +33,14 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
     // restic skips a copy if the destination already has a matching snapshot, even a damaged or forged one. So remove
-    // such snapshots first. An append-only server refuses that, so the copy is also verified afterwards.
+    // such snapshots first. An append-only server refuses the removal, so the copy is also verified afterwards.
     const similar = existing.filter((other) => isSimilar(other, original))
     await repository.forget(similar.map(({id}) => id))
 
     const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
-      // When a copy fails on damaged data, restic does not say whether the source or the target repository is at fault.
-      // Read the source backup to find out. That also records any damage.
+      // When a copy fails on damaged data, restic does not say which of the two repositories is damaged. Read the
+      // source backup to find out. If it is damaged, reading it also records the damage.
       const {message} = copied.error
       if (stream !== undefined && (UNREADABLE.test(message) || GONE.test(message))) yield* stream.read(drain)
       return err(copied.error)
@@ -54,7 +54,7 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
 }
 
 /**
- * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip the copy. restic does so
+ * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip copying. This can happen
  * even if the snapshot has only some of the original's tags.
  */
 function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRecord): boolean {

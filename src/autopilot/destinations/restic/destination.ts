@@ -200,8 +200,8 @@ function tampered(id: string): Damage {
 }
 
 /**
- * Drops clones of signed snapshots. Anyone with the password can clone one under a new ID, and retention would count
- * each clone as a backup.
+ * Filters out duplicates of signed snapshots. Anyone with the repository password can duplicate a snapshot under a new
+ * ID, and the retention policy would count each duplicate as a backup.
  */
 function withoutDuplicates(snapshots: readonly SnapshotRecord[], known: readonly Receipt[]): SnapshotRecord[] {
   const knownIds = new Set(known.map(({id}) => id))

@@ -92,8 +92,8 @@ export function changedDirectory(line: string): string | undefined {
 }
 
 /**
- * Returns the entries of an earlier snapshot's file list that lie in unchanged directories, so that they can be reused.
- * The entries are grouped by their topmost unchanged directory.
+ * Returns the entries that can be reused from the file list of an earlier snapshot, because their directories have not
+ * changed. They are grouped by their topmost unchanged directory.
  * @param changed the changed directories, including all their parents
  */
 export function unchangedSubtrees(
@@ -125,7 +125,10 @@ export function modifiedFiles(restic: Restic, earlier: string, later: string): A
   return restic.run(['diff', '--json', earlier, later], {onLine}).map(() => modified)
 }
 
-/** A file list that stays compressed in memory. As objects, 400,000 entries would take 70 MiB for the rest of the backup. */
+/**
+ * A backup's file list, kept compressed in memory. Uncompressed, 400,000 entries would occupy 70 MiB until the backup
+ * ends.
+ */
 export class PackedEntries {
   length = 0
   /** Number and total size of the regular files. */
@@ -160,9 +163,9 @@ export function collectFiles(entries: Entries, query?: FileQuery): Async<readonl
 }
 
 /**
- * A disk cache for the file lists that the next backup of a service will be compared with. Without it, listing a
- * snapshot takes as long as backing it up, and a snapshot stored as one archive must be downloaded entirely. Each cache
- * file is named after its snapshot, and has one JSON entry per line.
+ * Caches the file lists of a service's backups on disk, so that the next backup can be compared with them. Listing a
+ * snapshot with restic takes as long as making it, and means a full download if the snapshot is a single archive. Each
+ * cache file is named after its snapshot, and has one JSON entry per line.
  */
 export class FileListCache {
   readonly #folder: string | undefined
@@ -188,8 +191,8 @@ export class FileListCache {
   }
 
   /**
-   * Caches a file list, and removes the lists that have not been read since this object was created. Ignores errors,
-   * because a list can also be read from the repository.
+   * Caches a backup's file list, and removes cached lists that have not been used since the cache was opened. Ignores
+   * errors, because a list can also be read from the repository.
    */
   async write(id: string, entries: Entries): Promise<void> {
     if (this.#folder === undefined) return

@@ -79,13 +79,13 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
 }
 
 /**
- * Calls `onFile` for each file at or below a path in a snapshot. Merges the output of two commands that use the same
- * order: `restic dump` gives the contents and exact names, and `restic find` gives the other metadata. Fails with the
- * failure of `commands`, or like `sinkFailure` if the output is malformed or the callback throws.
+ * Calls `onFile` for each file at or below a path in a restic snapshot. File contents and exact names come from `restic
+ * dump`, and other metadata from `restic find`. Both list files in the same order. Passes on the failures of
+ * `commands`. Fails like `sinkFailure` if their output is malformed or `onFile` throws.
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
   return safeTry(async function* () {
-    // Keep the output compressed, because the list of 400,000 files takes 130 MB.
+    // Keep the output of `restic find` compressed in memory, because a list of 400,000 files takes 130 MB.
     const found: Buffer[] = []
     yield* commands.find(path === '/' ? '*' : literalPattern(path), async (bytes) => {
       for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Advances through the output of `restic find` to the given path, and returns its entry. Skipped entries are passed
-     * to `onFile` without contents, because `restic dump` has omitted them.
+     * Advances through the output of `restic find` to the given path, and returns its entry. The entries before it are
+     * missing from `restic dump`, so they are passed to `onFile` without contents.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {
@@ -172,7 +172,8 @@ function entryOf(json: string): SnapshotEntry | undefined {
     mtime: secondsOf(mtime),
     size: type === 'file' ? size : 0,
     ...(linktarget !== undefined && {link: toBytes(linktarget)}),
-    // Older versions of restic hide the inode number.
+    // Older versions of restic do not print inode numbers, so identify hard links by their timestamps and link count
+    // instead.
     inode: type === 'file' && links > 1 ? `${device} ${inode ?? `${ctime} ${mtime} ${links}`}` : undefined,
   }
 }

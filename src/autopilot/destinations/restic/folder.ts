@@ -14,7 +14,7 @@ import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 const DAMAGED = 'damaged'
 const DAMAGED_SNAPSHOTS = 'backups.json'
 const MAX_LIST_BYTES = 2 ** 24
-/** The file that reserves disk space for a prune. restic ignores it. */
+/** The filler file that reserves disk space for `restic prune`. restic ignores this file. */
 const RESERVE = 'homelab.reserve'
 const LOCKS_BYTES = 2 ** 16
 
@@ -84,8 +84,8 @@ export class RepositoryFolder {
   }
 
   /**
-   * Creates a filler file that can be deleted later to make space for a prune. restic cannot prune on a full disk,
-   * because it first has to write a lock and a new index. Errors are ignored, since the backup itself may still fit.
+   * Reserves disk space for `restic prune` by creating a filler file. Pruning fails on a full disk, because restic
+   * first has to write a lock and a new index. Errors are ignored, since the backup itself might still fit.
    */
   keepReserve(): void {
     this.#attempt('write to', () => {
@@ -114,7 +114,7 @@ export class RepositoryFolder {
     })
   }
 
-  /** Returns the ctime of each snapshot file, in ms, by its ID. */
+  /** Returns a map from each restic snapshot ID to the ctime of its file, in ms since 1970. */
   snapshotFiles(): Result<Map<string, number>, Failure> {
     return this.#attempt('read', () => new Map(this.#filesIn('snapshots').map(({changedAt, id}) => [id, changedAt])))
   }

@@ -67,8 +67,8 @@ export class Integrity {
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
-    // If a remote repository is already known to be damaged, do not record this read error as new damage. Otherwise,
-    // the next check would download the entire repository.
+    // If a remote repository is already known to be damaged, do not record this read error as new damage. New damage
+    // would make the next check download the entire repository.
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
@@ -78,8 +78,8 @@ export class Integrity {
   }
 
   /**
-   * Verifies the files of a local repository that have changed since they were last verified. Runs only once per
-   * instance.
+   * Verifies the files of a local repository that have changed since they were last verified. Repeated calls reuse the
+   * first result.
    */
   scanForListing(): Async<void> {
     return (this.#listing ??= this.#run(() => readChanged(this.#checked, 'listing')))
@@ -128,8 +128,8 @@ export class Integrity {
   }
 
   /**
-   * Checks that the restic repository still has all the data of a snapshot. This can also clear earlier damage, because
-   * a later backup may have stored the lost data again.
+   * Checks that the restic repository still has all the data of a snapshot. A damaged snapshot can become intact again,
+   * if a newer backup has uploaded the lost data.
    */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
@@ -159,9 +159,9 @@ export class Integrity {
   }
 
   /**
-   * Runs the daily check before a backup. Fails with `check-failed` if a local repository is damaged and could not be
-   * repaired. A damaged remote repository still accepts backups, because its repair may be impossible for weeks, and
-   * most files in the new backups will be restorable.
+   * Runs the daily repository check before a backup. Fails with `check-failed` if a local repository is damaged and
+   * could not be repaired. Backups to a damaged remote repository continue: a repair might take weeks to arrange, and
+   * most newly backed-up files will still be restorable.
    */
   prepareWrite(): Async<void> {
     const checked = this.#checked
@@ -194,16 +194,16 @@ export class Integrity {
   }
 
   /**
-   * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` otherwise.
-   * @param damageCount the value of `damageCount` when the upload started. If it has changed, a repair may have removed
-   * data that the snapshot needs.
+   * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` if it does not.
+   * @param damageCount the repository's damage counter when the upload started. If the counter has changed, a repair
+   * might have removed data that the snapshot needs.
    */
   confirmStored(id: string, damageCount: number): Async<void> {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Do not verify the new snapshot if the remote repository is already known to be damaged. The verification could
-    // fail, and the snapshot would then be discarded. `requireIntact` reports the damage instead.
+    // Skip verifying the new snapshot if the remote repository is already known to be damaged, because a failed
+    // verification would discard the snapshot. `requireIntact` still reports the damage.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {

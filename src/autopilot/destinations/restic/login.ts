@@ -17,8 +17,8 @@ import {RepositoryFolder} from './folder.js'
 const MAX_PASSWORD_BYTES = 4096
 const PASSWORD_INSIDE = 'homelab.password'
 /**
- * The pack file size for remote repositories, larger than restic's default of 16 MiB. Fewer packs are cheaper to
- * verify, because each one needs its own restic process, which costs as much CPU as uploading 50 MB.
+ * The pack file size for remote restic repositories, larger than the default of 16 MiB. Larger pack files make
+ * verification cheaper: each file needs its own restic process, which costs as much CPU as uploading 50 MB.
  */
 const REMOTE_PACK_MIB = 64
 const DEFAULT_PACK_MIB = 16
@@ -83,7 +83,8 @@ export async function variablesFromShell(repository: string, shell: Login, progr
 }
 
 /**
- * Returns the typical size in bytes of the packs that a command reads. A copy reads the packs of its source repository.
+ * Returns the typical size in bytes of the pack files that a restic command reads. For `restic copy`, these are the
+ * source repository's pack files.
  */
 export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: size}: Login): number {
   const isFromLocal = source !== undefined && path.isAbsolute(source)
@@ -137,7 +138,8 @@ function copyInside(folder: RepositoryFolder, password: string): void {
   try {
     folder.within([], (repository) => repository.createText(PASSWORD_INSIDE, `${password}\n`))
   } catch {
-    // This extra copy of the repository password is optional, and the disk may be full or read-only.
+    // Ignore write errors, because this extra copy of the repository password is optional and the disk might be full or
+    // read-only.
   }
 }
 

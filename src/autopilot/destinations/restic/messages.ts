@@ -34,13 +34,14 @@ export const FOUND_DAMAGE =
 export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repository index is damaged/
 
 /**
- * Matches `restic check` errors about a damaged pack or index. Its other errors are about snapshots that have lost
- * data.
+ * Matches `restic check` errors about a damaged pack file or index file. Does not match errors about snapshots that
+ * have lost data.
  */
 export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
 
 /**
- * Matches `restic check` errors about a pack whose data does not match the index, although its checksum may be right.
+ * Matches `restic check` errors about a pack file whose contents do not match the index. Such a file can still have a
+ * valid checksum.
  */
 const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
 
@@ -58,7 +59,7 @@ export function shortIdsIn(text: string): Set<string> {
   return new Set(text.match(/\b[\da-f]{8,64}\b/g)?.map((id) => shortId(id)))
 }
 
-/** Returns the short IDs of the packs whose contents, according to `restic check`, do not match the index. */
+/** Returns the short IDs of the pack files that `restic check` reported as not matching the repository's index. */
 export function forgedPacks(report: string): Set<string | undefined> {
   return new Set([...report.matchAll(FORGED_PACK)].map(([, id]) => id))
 }

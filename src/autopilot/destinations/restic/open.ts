@@ -21,8 +21,8 @@ export interface OpenRepository {
 }
 
 /**
- * A wildcard for the expected repository ID. `backup adopt` stores it if the remote repository does not exist yet. The
- * first backup replaces it with the real ID.
+ * A wildcard that matches any repository ID. The `backup adopt` command stores it if the remote repository does not
+ * exist yet. The first backup replaces it with the real ID.
  */
 const ANY_REPOSITORY = ''
 
@@ -31,8 +31,8 @@ class Repositories {
   readonly #queues = new Map<string, Queue>()
 
   /**
-   * Returns the queue that serializes attempts to create a restic repository. Services are backed up in parallel, and
-   * only one of them may create it.
+   * Returns the queue that serializes attempts to create a restic repository. Without it, parallel backups could try to
+   * create the same repository at once.
    */
   queueOf(address: string): Queue {
     const queue = this.#queues.get(address) ?? new Queue()

@@ -14,8 +14,8 @@ import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
 /**
- * With more damaged packs than this, do not search for the snapshots that use them. Repairing the repository is quicker
- * then.
+ * If more restic packs than this are damaged, skip the search for affected snapshots, because repairing the repository
+ * is quicker.
  */
 const MAX_SEARCHED_PACKS = 100
 /**
@@ -33,11 +33,11 @@ export interface CheckedRepository {
   /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
   /**
-   * A message saying that verification is postponed to the next backup. Set if too much repository data has changed to
-   * verify it while listing backups.
+   * A message saying that the repository will not be verified until the next backup. Set if so much data has changed
+   * that verifying it would delay the listing of backups.
    */
   unread?: string | undefined
-  /** True if this process has checked the repository, and the latest check found no snapshot with missing data. */
+  /** True if this process has checked the repository, and the latest check found that all snapshots are complete. */
   isComplete?: boolean
 }
 
@@ -192,8 +192,8 @@ export function snapshotsUsing(repository: Repository, damaged: readonly StoredF
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // A damaged pack file may have been overwritten with the contents of another pack. `restic find` then searches for
-    // the wrong data, so discard its result if it mentions any other pack.
+    // A damaged pack file might contain the data of another pack, which misleads `restic find`. So discard the search
+    // result if it mentions a pack that is not on the damaged list.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

@@ -77,7 +77,10 @@ export class Repository {
       })
   }
 
-  /** Fails if the disk or server has disappeared. restic reports that as missing data, which must not count as damage. */
+  /**
+   * Fails if the repository's disk or server has disappeared. restic reports this as missing data, which could be
+   * mistaken for a damaged backup.
+   */
   confirmPresent(): Async<void> {
     return this.checkMarker()
       .asyncAndThen(() => this.restic.run(READ_CONFIG))
@@ -89,8 +92,8 @@ export class Repository {
   }
 
   /**
-   * Skips the test of whether the restic repository is writable. Call this before writing to it, because the write
-   * itself fails if the credentials are read-only.
+   * Treats the restic repository as writable, without testing it. Call this before a write: a test is unnecessary then,
+   * because the write itself fails if the credentials are read-only.
    */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
@@ -99,7 +102,7 @@ export class Repository {
   /**
    * Lists all snapshots. This takes no lock, so it works on a read-only disk. For a local repository, the cached list
    * is used unless snapshot files were added or changed.
-   * @param batch a remote repository is queried only once for each batch
+   * @param batch calls that pass the same object share one query to a remote repository
    */
   snapshots(batch?: object): Async<readonly SnapshotRecord[]> {
     const list = (files: SnapshotFiles | undefined): Async<readonly SnapshotRecord[]> => {
@@ -133,8 +136,8 @@ export class Repository {
   /**
    * Replaces the tags of a restic snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
    *
-   * The new snapshot is not verified, so anyone who can write to a local repository could have swapped it. To detect
-   * that later, the caller must record the expected signature with the new ID.
+   * The new snapshot is not verified, and anyone with write access to a local repository could have replaced it with a
+   * forgery. So the caller must record the expected signature with the new ID, for a later check.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
@@ -146,8 +149,8 @@ export class Repository {
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
 
-        // Before 0.18, `restic tag` does not print the new snapshot ID. It holds an exclusive lock, so the newest
-        // snapshot file must be the one it wrote.
+        // Before restic 0.18, `restic tag` does not print the new snapshot ID. The command holds an exclusive lock, so
+        // the newest snapshot file must be the one that it wrote.
         const files = yield* this.#snapshotFiles()
         const id = files?.has(record.id) === false ? newestFile(files) : undefined
         if (id !== undefined && filesBefore?.has(record.id) === true && !filesBefore.has(id)) {
@@ -184,7 +187,10 @@ export class Repository {
       })
   }
 
-  /** Deletes the packs that no snapshot uses. Without repacking, restic needs space only for its lock and its index. */
+  /**
+   * Deletes the restic pack files that no snapshot uses. Partly used files are not repacked, so restic needs free space
+   * only for its lock and its index.
+   */
   deleteUnusedPacks(): Async<void> {
     this.folder?.releaseReserve()
     return this.restic.run(['prune', '--max-repack-size=0']).map(() => undefined)
@@ -264,7 +270,7 @@ export function readSnapshots(restic: Restic, options: readonly string[] = []): 
   return restic.run(['snapshots', '--json', '--no-lock', ...options]).andThen((text) => {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
     if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
-    // One malformed snapshot must not hide the others.
+    // Skip malformed snapshots, so that the valid ones are still listed.
     return ok((values ?? []).flatMap((value) => snapshotSchema.safeParse(value).data ?? []))
   })
 }
@@ -278,7 +284,10 @@ function newestFile(files: SnapshotFiles): string | undefined {
   return newest?.[1] === second?.[1] ? undefined : newest?.[0]
 }
 
-/** Returns the flag that keeps a prune within the free space of a folder. restic writes repacked data before it deletes anything. */
+/**
+ * Returns the flag that stops `restic prune` from filling the repository's disk. The limit is needed because restic
+ * writes repacked data before it deletes anything.
+ */
 export function repackLimit(folder: string | undefined): string[] {
   const free = folder === undefined ? undefined : freeBytes(folder)
   return free === undefined ? [] : [`--max-repack-size=${free < MIN_REPACK_BYTES ? 0 : Math.floor(free / 2)}`]

@@ -91,8 +91,8 @@ export interface ResticContext {
   readonly programs: Programs
   readonly clock: Clock
   /**
-   * True for an immutable repository. restic commands that delete files are then refused, and a backup whose input
-   * breaks off is never saved as a snapshot.
+   * True for an immutable repository. restic commands that delete files are then refused, and an incomplete input
+   * stream is never saved as a snapshot.
    */
   readonly isImmutable: boolean
   /** False if restic cannot create a lock file, for example on a read-only disk. */

@@ -175,7 +175,7 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
   // Distrust a snapshot that was signed before its upload and later modified by `restic rewrite` or `restic repair
-  // snapshots`. These commands remove data, but such a signature stays valid.
+  // snapshots`. These commands remove data without invalidating the signature, which does not cover the contents.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
@@ -190,7 +190,10 @@ export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined
   return isSubstitute || trustOf(snapshot, key) === 'changed'
 }
 
-/** Returns a text that is equal for two snapshots only if they have the same contents, signed fields and signature. */
+/**
+ * Returns a comparison key for a snapshot. Two snapshots have the same key only if their contents, signed fields and
+ * signature match.
+ */
 export function identityOf(snapshot: SnapshotRecord): string {
   return `${snapshot.tree} ${signedText(snapshot)}`
 }
@@ -218,8 +221,8 @@ function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
 }
 
 /**
- * Encodes a backup's summary as restic tags, shortened to fit on a command line. Reported problems are dropped last,
- * because they record which backups must not be deleted.
+ * Encodes a backup's summary as restic tags, dropping entries until it fits on a command line. Reported problems are
+ * dropped last, because they record which backups must not be deleted.
  */
 function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
   let summary: Summary = defined({baselines, components, findings, warnings})

@@ -34,8 +34,8 @@ const summarySchema = z.object({
   dirs_changed: z.int(),
 })
 /**
- * The prefix of restic's lines about unchanged files, which are skipped. Parsing them would cost as much as the backup
- * itself.
+ * The prefix of restic's output lines about unchanged files. These lines are skipped, because parsing them would cost
+ * as much as the backup itself.
  */
 const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
 /**
@@ -44,8 +44,8 @@ const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
  */
 const MAX_LISTED_DIRECTORIES = 100
 /**
- * Runs restic with Go's default garbage collection when it backs up many small files. The low `GOGC` used for other
- * commands would cost a third more CPU.
+ * Options that run restic with Go's default garbage collection, for backups of many small files. The low `GOGC` value
+ * used for other restic commands would cost a third more CPU here.
  */
 export const TREE_WALK_OPTIONS: RunOptions = {variables: {GOGC: '100'}}
 
@@ -233,8 +233,8 @@ export function backUp(writing: WriteContext, args: readonly string[], options: 
 }
 
 /**
- * True if restic has reported all changed directories, and there are few enough that listing them is quicker than
- * listing the whole snapshot.
+ * True if it is quicker to list only the changed directories than the whole restic snapshot. False if restic has not
+ * reported all changed directories.
  */
 function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories

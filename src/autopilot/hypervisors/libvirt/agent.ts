@@ -11,8 +11,8 @@ const SCRIPT_MS = 120_000
 const PAUSE_MS = 250
 
 /**
- * Shell command that runs virsh with its request on stdin and its history file disabled. This protects health check
- * scripts, which may contain tokens. In this mode, virsh echoes its input, and its exit code does not show whether the
+ * Shell command that runs virsh with the request on stdin and with history disabled. This avoids leaking health check
+ * scripts, which can contain tokens. In this mode, virsh echoes its input, and its exit code does not show whether the
  * request failed.
  */
 const SESSION = 'export XDG_CACHE_HOME=/dev/null; virsh 2>&1 || :'

@@ -55,7 +55,10 @@ function rules(prefix: string, rule: Rule, names: string): [string, Rule][] {
   return names.split(' ').map((name) => [prefix + name, rule])
 }
 
-/** The allow list of libvirt XML elements, by path. None of them gives the VM access to its host. */
+/**
+ * The libvirt XML elements that a restored VM is allowed to have, by element path. None of them gives the VM access to
+ * its host.
+ */
 const RULES = new Map<string, Rule>([
   ...rules('', 'contents', 'name uuid genid title description metadata memory currentMemory maxMemory vcpu cpu'),
   ...rules('', 'contents', 'features clock pm on_poweroff on_reboot on_crash'),
@@ -99,8 +102,8 @@ const RULES = new Map<string, Rule>([
     (source, allowance) => isOwn(attribute(source, 'path'), allowance),
     'serial/source console/source',
   ),
-  // Allow the channel device of the QEMU guest agent. A `<source>` path is not allowed in it, so libvirt creates the
-  // socket in a private folder.
+  // Allow the QEMU guest agent's channel device, but without a `<source>` path. libvirt then creates the agent's socket
+  // in a private folder.
   [
     'devices/channel',
     (channel) => hasType(channel, 'unix') && attribute(find(channel, 'target'), 'name') === AGENT_CHANNEL,

@@ -70,7 +70,7 @@ export class DomainArchive {
     return found.asyncAndThen(parseDomain)
   }
 
-  /** Follows the symbolic links at a path, using only the links in the archive and never the host's filesystem. */
+  /** Resolves a path through the symbolic links in the backup archive. Never accesses the host's filesystem. */
   resolve(path: string): string {
     let resolved = path
     for (let count = 0; count < MAX_LINKS; count++) resolved = this.#links.get(resolved) ?? resolved
@@ -78,8 +78,8 @@ export class DomainArchive {
   }
 
   /**
-   * Returns a disk's image followed by its backing images. Fails with `refused` or `not-supported` unless all of their
-   * data is in the archive.
+   * Returns a VM disk's image followed by its backing images. Fails with `refused` or `not-supported` if any of their
+   * data is outside the backup archive.
    */
   chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
     const chain: ArchivedImage[] = []

@@ -33,8 +33,8 @@ export function takeInventory(service: ServiceSettings, domain: Domain): Async<I
   return safeTry(async function* () {
     const current = yield* domain.current()
     const isActive = attribute(current, 'id') !== undefined
-    // Inspect both the running and the persistent definition: a device may be attached only now, or only from the next
-    // start.
+    // Inspect both the running and the persistent definition of the VM. A device might be attached only temporarily, or
+    // only from the next boot on.
     const definitions = isActive ? [current, yield* domain.persistent()] : [current]
     const disks = definitions.flatMap((definition) => disksOf(definition))
     const images: string[] = []
@@ -116,8 +116,9 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
     // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Older versions of homelab did not record a VM's UUID or its passthrough devices. If the previous backup has no
-  // UUID, do not report these devices as newly excluded from the backup.
+  // Passthrough devices cannot be backed up, and older homelab versions did not record them. So do not report them as
+  // newly excluded if the previous backup is from such a version. Those backups are recognized by their missing VM
+  // UUID.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

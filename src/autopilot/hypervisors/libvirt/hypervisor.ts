@@ -11,8 +11,8 @@ import {definitionFile} from './definition.js'
 import {domainOf, type Domain} from './virsh.js'
 
 /**
- * Shell scripts that start and stop the domain $1. A shutdown may take five minutes. The request is repeated, because a
- * guest that is still booting misses it.
+ * Shell scripts that start and stop the libvirt VM named in $1. The stop script waits up to five minutes. It repeats
+ * the shutdown request, because a guest that is still booting ignores it.
  */
 const POWER = {
   start: 'state=$(virsh domstate --domain "$1") || exit; [ "$state" = running ] || virsh start --domain "$1"',
@@ -61,7 +61,7 @@ export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hy
 /** True if a libvirt VM is defined, and every file that its backup contains still exists on the host. */
 function existsWithDisks(domain: Domain, {components = []}: Backup): Async<boolean> {
   return safeTry(async function* () {
-    // The copy of the VM's definition exists only while a backup runs.
+    // Skip the backup's copy of the VM definition, because that file exists on the host only while a backup runs.
     const files = components.filter(
       ({leftOut, name}) => leftOut === undefined && name.startsWith('/') && name !== definitionFile(domain.name),
     )

@@ -27,8 +27,8 @@ const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
 
 /**
- * Returns the restorer that writes a libvirt VM's files to a folder, or over the originals. The VM's XML definition is
- * treated as one of these files, so that `--undo` can bring the previous definition back.
+ * Returns the restorer that writes a libvirt VM's files to a folder, or over the originals. It treats the VM's XML
+ * definition as one of these files, so that `--undo` can revert the definition too.
  */
 export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   const domain = domainOf(service, autopilot.programs)
@@ -141,9 +141,10 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // On Unraid, let the restore write to this VM's own folder in the VM share. The share is missing while the array is
-    // stopped, so check that it exists. Allowing the whole share would fail if it is a symbolic link, because a restore
-    // follows links only in the parents of an allowed folder.
+    // On Unraid, allow the restore to write to this VM's folder in the share that holds VM disks. First check that the
+    // share exists, because it is missing while the array is stopped.
+    // Allowing the whole share would not work if the share is a symbolic link. A restore follows links only in the
+    // parents of an allowed folder.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -165,9 +166,9 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
 }
 
 /**
- * Fails with `refused` if a restore would overwrite the files of another libvirt VM. It also fails if the backed-up VM
- * has been renamed, because it may still be running under its new name.
- * @param own the current files of the VM to restore, which other VMs may share
+ * Fails with `refused` if a restore would overwrite the files of another libvirt VM. Also fails if the backed-up VM has
+ * been renamed, because it might still be running under its new name.
+ * @param own the current files of the VM to restore; other VMs are allowed to share these
  */
 function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
   return safeTry(async function* () {

@@ -27,18 +27,18 @@ export const CONSOLE_LOG = 'console.log'
 export interface NewGuest extends AllowedResources {
   readonly name: string
   readonly uuid: string
-  /** Where libvirt looks for the TPM state of this UUID. */
+  /** The folder in which libvirt expects the new VM's TPM state. Its path depends on the VM's UUID. */
   readonly tpmFolder: string
   /** Path of the QEMU binary that the original VM uses. If undefined, libvirt chooses one. */
   readonly emulator: string | undefined
 }
 
 /**
- * The path that a file from the backup gets in the restored VM. For safety, the path is built only from constants and
- * numbers, never from names in the backup.
+ * Where to put one backed-up file of a restored VM. For safety, the path is built only from constants and numbers,
+ * never from names in the backup.
  */
 export interface FileMove {
-  /** The file's position in the backup archive. */
+  /** The index of this VM file among the files in the backup archive. */
   readonly number: number
   readonly path: string
   /**
@@ -116,7 +116,8 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
     let below: Image | undefined
     for (const archived of chain.value.toReversed()) {
       const move = moveOf(archived, imageOf(archived).path, below)
-      // Two disks may share a base image, but the backup must describe that image identically for both.
+      // Two VM disks can share a base image. Refuse the backup if they disagree about that image's format or backing
+      // image.
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
         return err(
           unusable(

@@ -57,8 +57,7 @@ export function isOverlay(path: string): boolean {
 }
 
 /**
- * Given the path of a qcow2 overlay that was created before an update, returns the path of the original disk. Other
- * paths are returned unchanged.
+ * Converts the path of a pre-update qcow2 overlay to the path of the original VM disk. Returns other paths unchanged.
  */
 export function withoutRun(path: string): string {
   return path.replace(UPDATE_SUFFIX, '')
@@ -70,8 +69,8 @@ export function stateFile(domain: Element, run: string): string {
 }
 
 /**
- * Returns the run IDs of the updates for which the VM's UEFI and TPM state file still exists. Fails with `task-failed`
- * or `unreachable`.
+ * Returns the run IDs of the updates that still have a saved copy of the VM's UEFI and TPM state. Fails with
+ * `task-failed` or `unreachable`.
  */
 export function savedRuns({host}: Domain, definition: Element): Async<string[]> {
   const script = String.raw`for file in "$1"*; do [ ! -e "$file" ] || printf '%s\n' "$file"; done`

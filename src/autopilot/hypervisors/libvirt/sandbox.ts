@@ -19,7 +19,7 @@ import {checkAllowed, createGuest, deleteGuest, markOf, planGuest} from './new-g
 import {domainOf, runOfTestGuest, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
-/** Matches start errors that are caused by the host, not by the backup. */
+/** Matches the errors from starting a test VM that are caused by the host, not by the backup. */
 const HOST_FAULT = /cannot allocate memory|out of memory|permission denied|\bkvm\b.*(?:not|fail)|secret not found/i
 
 type Identity = Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name' | 'uuid'>

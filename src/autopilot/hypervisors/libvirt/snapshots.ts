@@ -40,7 +40,7 @@ tar --extract --file="$1" --overwrite --keep-directory-symlink --preserve-permis
  */
 const EMPTY_OVERLAY = 'qemu-img create -q -f qcow2 -b "$2" -F "$3" "$1.new" && mv -- "$1.new" "$1"'
 
-/** Returns why an update of the domain cannot be rolled back, or undefined if it can. */
+/** Returns why an update of the libvirt VM cannot be rolled back, or undefined if it can. */
 export function rollbackLimitation(definition: Element): Limitation | undefined {
   const disk = disksOf(definition).find(({images, isReadOnly}) => images.length === 0 && !isReadOnly)
   return (
@@ -53,8 +53,8 @@ export function rollbackLimitation(definition: Element): Limitation | undefined 
 }
 
 /**
- * True if an internal snapshot covers the whole domain. Such snapshots include the memory, but need qcow2, and cover
- * neither UEFI variables nor a TPM. QEMU cannot save the state of a passed-through PCI device or of a shared folder.
+ * True if an internal libvirt snapshot can capture the whole VM, including its memory. This requires qcow2 disks. It is
+ * not possible if the VM has UEFI variables, a TPM, a passed-through device or a shared folder.
  */
 export function allowsInternalSnapshot(definition: Element): boolean {
   if (['devices/hostdev', 'devices/filesystem'].some((path) => find(definition, path) !== undefined)) return false

@@ -18,7 +18,10 @@ const MAX_OUTPUT_BYTES = 2 ** 24
 
 export const SHUT_OFF = 'shut off'
 
-/** A host with libvirt: this machine, or another one over SSH. Programs fail with `task-failed` or `unreachable`. */
+/**
+ * A host that runs libvirt: either this machine, or a remote one reached over SSH. Commands on it can fail with
+ * `task-failed` or `unreachable`.
+ */
 export class LibvirtHost {
   constructor(
     readonly host: RemoteHost | undefined,
@@ -75,7 +78,7 @@ export class Domain {
     return this.host.domainNames().map((names) => names.includes(this.name))
   }
 
-  /** Returns `running`, `paused`, `shut off` and so on. */
+  /** Returns the VM's state, such as `running`, `paused` or `shut off`. */
   state(): Async<string> {
     return this.virsh('domstate').map((text) => text.trim())
   }

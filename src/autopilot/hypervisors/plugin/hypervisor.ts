@@ -52,7 +52,7 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
 }
 
 /**
- * Returns the features that a service's plugin does not support, because it lacks a required action. Fails with
+ * Returns the features that are unavailable for a service because its plugin lacks a required action. Fails with
  * `task-failed`.
  */
 export function pluginLimitations({plugin}: ServiceSettings, {programs}: Autopilot): Async<readonly Limitation[]> {

@@ -48,8 +48,8 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       })
     }
 
-    // Restore an unsigned backup, or one from another source, only if the user named it explicitly. A forged backup
-    // could define a guest that has access to its host.
+    // Restore a backup that is unsigned or came from elsewhere only if the user selected exactly that backup. A forged
+    // backup could define a guest that has access to its host.
     if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
       const reason =
         backup.from === undefined

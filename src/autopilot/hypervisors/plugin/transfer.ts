@@ -47,7 +47,7 @@ export function exportGuest(
 ): Async<readonly string[]> {
   return withChannel(host, READ_RELAY, async ({cancel, host: cancellable, pipe, relay}) => {
     const {stdin, stdout} = relay.process
-    // Node discards the unread output of a program that exits, unless there is a listener.
+    // Add an empty listener. Without one, Node.js discards a child process's unread output when the process exits.
     stdout.on('readable', () => {})
     const archive = new ArchiveCheck(components)
     let isConsumed = false

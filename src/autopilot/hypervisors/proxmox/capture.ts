@@ -97,7 +97,7 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
   })
 }
 
-/** Fails with `conflict` if two services refer to the same guest: this one by VMID, and another one by name. */
+/** Fails with `conflict` if two services refer to the same guest, one by VMID and the other by name. */
 async function checkNoNamesake(
   pve: Pve,
   service: ServiceSettings,
@@ -110,8 +110,8 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // If the other service's guest cannot be found, for example because its name is ambiguous, that service backs up
-  // nothing. It then cannot conflict with this one.
+  // Two services cannot conflict over a guest if one of them finds no guest at all, for example because the name is
+  // ambiguous.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} belongs to another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

@@ -6,14 +6,13 @@ const NAMES_COMMAND = /\b(?:homelab|pct|qm|qmrestore|restic) /
 const MORE_OPTIONS = 'For more options, restore the archive directly: homelab proxmox backup restore --help'
 
 /**
- * Removes the sentences from an error hint that suggest flags the autopilot does not have. Such hints were written for
- * the `proxmox backup restore` command.
+ * Filters an error hint that was written for the `proxmox backup restore` command. Removes each sentence that suggests
+ * a flag that the autopilot does not support.
  */
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []
   const usable = sentences.filter((sentence) => {
-    // Check only the part of the hint before any suggested command, because the flags after that belong to the other
-    // command.
+    // If a sentence of the hint suggests running another command, ignore that command's flags.
     const [advice = ''] = sentence.split(NAMES_COMMAND)
     return (advice.match(/(?<!\S)--[a-z-]+/g) ?? []).every((flag) => OWN_FLAGS.has(flag))
   })

@@ -58,8 +58,8 @@ export function passthroughKeys(type: GuestType, config: Config): string[] {
 }
 
 /**
- * Returns restore options that replace a VM's real USB and serial devices with virtual ones, so that an API token may
- * restore it. This works because Proxmox VE checks privileges after applying the options (qemu-server,
+ * Returns restore options that replace a VM's real USB and serial devices with virtual ones, so that an API token is
+ * allowed to restore the VM. This works because Proxmox VE checks privileges after applying the options (qemu-server,
  * `restore_merge_config`).
  */
 export function virtualDeviceOverrides(type: GuestType, saved: Config): Record<string, string> {

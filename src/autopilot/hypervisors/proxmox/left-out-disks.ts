@@ -34,8 +34,8 @@ const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
 export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   const guests = pve.repository(GuestRepository)
   return safeTry(async function* () {
-    // Look the guest up again, because it may have migrated since its backup began. Read the current configuration,
-    // because vzdump ignores pending changes.
+    // Look the guest up again, because it might have migrated since its backup began. Read its configuration without
+    // pending changes, because vzdump ignores those.
     const [current, pending] = yield* await followingMigration(pve.repository(Inventory), guest, (located) =>
       ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
     )

@@ -8,9 +8,9 @@ import type {Async} from '../../catalog/payload.js'
 const PREFIX = 'pending tags: '
 
 /**
- * Returns options that store a new container's tags in its notes, until `applyPendingTags` sets them. Tags cannot be
- * set at creation, because pool privileges apply only once the container is in the pool (`assert_tag_permissions` in
- * pve-guest-common).
+ * Returns options that temporarily store a new container's tags in its notes. `applyPendingTags` sets the real tags
+ * later. Setting tags needs the pool's privileges, which apply only after the container has been created in the pool
+ * (`assert_tag_permissions` in pve-guest-common).
  */
 export function pendingTags(tags: readonly string[]): Record<string, string> {
   return {description: PREFIX + tags.join(';')}

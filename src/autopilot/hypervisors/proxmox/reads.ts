@@ -43,8 +43,8 @@ export class ClusterReads {
   }
 
   /**
-   * Finds the guest of a service. The first guest is looked up directly. For further guests, the whole cluster is
-   * listed once and cached. Fails like `GuestService.find`.
+   * Finds the guest of a service. The first lookup asks for just that guest. Lookups of other guests share one cached
+   * list of the whole cluster. Fails like `GuestService.find`.
    */
   guest(service: ServiceSettings): Async<Guest> {
     const {pve} = this
@@ -79,8 +79,8 @@ export class ClusterReads {
   }
 
   /**
-   * True if the login may tell vzdump not to delete old backups, which needs Datastore.Allocate
-   * (docs/proxmox/backups.md, "Pruning").
+   * True if the Proxmox user or API token is allowed to turn off vzdump's pruning of old backups. This needs the
+   * Datastore.Allocate privilege (docs/proxmox/backups.md, "Pruning").
    */
   async mayKeepAll(storage: string): Promise<boolean> {
     const privileges = await this.privileges(`/storage/${storage}`).unwrapOr<string[]>([])
@@ -115,10 +115,10 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. Backups without the service's name in their notes may be
-   * omitted.
-   * Listing all backups on a large server can time out, so the first call asks for just one guest. That shows whether
-   * the storage responds. Calls for further guests share one full listing. If that listing fails, each guest gets its
+   * Lists the backups of a service's guest on a storage. The list might omit backups whose notes do not name the
+   * service.
+   * The first call asks for just one guest, to test quickly whether the storage responds. Calls for other guests share
+   * one listing of the whole storage. That listing can time out on a large server, in which case each guest gets its
    * own request.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {

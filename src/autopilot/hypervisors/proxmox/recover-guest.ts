@@ -72,8 +72,8 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true
     return plan.apply(options)
-    // Once the restore has begun, mark a failure as partial. The uploaded archive is then kept, so that a retry does
-    // not download it again.
+    // Mark the failure as partial if the restore has begun. This keeps the backup archive that was uploaded to the
+    // node, so that a retry does not transfer it again.
   }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
 }
 

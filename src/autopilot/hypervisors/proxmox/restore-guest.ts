@@ -20,7 +20,7 @@ import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
-  /** Whether to start the restored guest. By default, it is started only if it is running now. */
+  /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
   readonly start?: boolean
   readonly ssh?: NodeShell
   /** The Proxmox resource pool to which a new guest is added. */

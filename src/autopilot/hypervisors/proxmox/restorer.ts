@@ -32,7 +32,7 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Rewrites the error about guest settings that only root can restore. The default error suggests setting up SSH,
+  // Rewrites the error for a guest whose settings only root can restore. The default error suggests setting up SSH,
   // which does not help if the autopilot runs in its own container.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
@@ -110,8 +110,8 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
 }
 
 /**
- * Returns a function that runs restore commands as root on a node. The function first checks that the
- * `deploy.restore_as_root` setting allows this. Otherwise the restore would fail only after the guest was stopped.
+ * Returns a function that runs restore commands as root on a node, if the `deploy.restore_as_root` setting allows it.
+ * Checking the setting first keeps a restore from failing after it has already stopped the guest.
  */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {
@@ -183,8 +183,8 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // When resuming a restore that an older homelab version started, the backup ID may be a Proxmox volume that was
-    // already uploaded. Restore from that volume directly.
+    // If an older homelab version started this restore, the recorded backup ID might name a Proxmox volume that it
+    // already uploaded. Use that volume directly.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

@@ -29,8 +29,8 @@ const ARCHIVE_NAME =
 export interface ArchiveName {
   readonly vmid: number
   /**
-   * File names to try for the uploaded archive, in order of preference. They differ in the seconds of their timestamp,
-   * in case the original name is taken.
+   * File names to try when uploading a backup archive, in order of preference. If the original name is taken, the
+   * alternatives change the seconds in its timestamp.
    */
   readonly candidates: readonly string[]
 }
@@ -146,8 +146,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // A deployed autopilot has a restricted API token. Skip storages on which that token lacks privileges, because
-      // the uploaded archive would be invisible to it.
+      // A deployed autopilot has a restricted API token. Skip storages on which it lacks privileges, because it could
+      // not see an archive that was uploaded there.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

@@ -83,8 +83,8 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Waits for the restore tasks of test guests that are still running. Such tasks outlive a killed command, and their
-   * guests are tagged only when they finish.
+   * Waits for the Proxmox tasks that are still restoring test guests. Such a task keeps running if the autopilot is
+   * killed, and its guest gets its tags only when the task ends.
    */
   private finishRestores(): Async<void> {
     const running = this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MAX_TASKS})
@@ -106,12 +106,12 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Collects facts about the original guest for a restore test, such as whether its guest agent responds. The guest may
-   * be stopped or deleted.
+   * Collects facts about the original guest for a restore test, such as whether its guest agent responds. Also works if
+   * the guest is stopped or deleted.
    */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // A restore test can run commands inside a container, even if the original container is stopped. For a VM, that
-    // depends on its guest agent, so it starts out as unknown.
+    // A restore test can always run commands in a restored container. A VM needs a guest agent for that, so its `shell`
+    // status is unknown until the original VM has been queried.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -171,19 +171,19 @@ export class TestGuests extends Service {
       safetyCopy: false,
       live,
       start: false,
-      // A test must not fill a thinly provisioned storage, which would stop all guests on it.
+      // A restore test must not fill up a thin-provisioned storage, because that would stop all guests on it.
       overcommit: false,
       name: testGuestName(name),
       allowDuplicate: true,
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // Restore only VMs as root over SSH, which PCI passthrough requires. Containers are restored through the API, so
-      // that Proxmox VE checks whether the login may create a privileged container.
+      // Allow VMs to be restored as root over SSH, because PCI passthrough requires root. Always restore containers
+      // through the API, so that Proxmox VE checks the permission to create privileged containers.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
-        // Turn off protection, or the guest could not be deleted after the test.
+        // Turn off the guest's Proxmox protection flag, so that the guest can be deleted after the test.
         options: {
           ...virtualDeviceOverrides(type, saved),
           ...label,
@@ -206,8 +206,8 @@ export class TestGuests extends Service {
     const guest: Guest = {vmid, name: given, type, node, status, template: false, tags}
     const tagged = await this.withPendingTags(guest)
     if (tagged.isOk()) return ok({...guest, lacks})
-    // Delete the guest if tagging failed, as it can if the datacenter restricts tags. Later runs would not find an
-    // untagged guest.
+    // Tagging can fail if the datacenter restricts tags. Delete the test guest then, because later cleanups find test
+    // guests by their tags.
     await this.deleteRemains(type, vmid, node)
     return err(notTestable(tagged.error))
   }
@@ -273,8 +273,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // If the test guest does not start, blame the backup only if the Proxmox start task itself failed, and not for lack
-    // of memory. An error before that task means that the node lacks something, such as an ISO image or a bridge.
+    // The test guest did not start. Blame the backup only if the Proxmox start task failed for a reason other than low
+    // memory. An error before the task starts means that the node lacks something, such as an ISO image or a bridge.
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))

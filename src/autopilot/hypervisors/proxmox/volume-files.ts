@@ -9,7 +9,7 @@ import {asRoot} from '../../programs/guest-programs.js'
 import {failureOfProgram, type Program} from '../../programs/program.js'
 import {metered} from '../../programs/progress.js'
 
-// The Proxmox VE API cannot read or write the file of a backup, so these functions use SSH.
+// These functions use SSH, because the Proxmox VE API cannot read or write backup files.
 
 /** A backup file on a Proxmox storage, given by its volume ID and a node that can read it. */
 export interface VolumeFile {
@@ -17,7 +17,7 @@ export interface VolumeFile {
   readonly volume: string
 }
 
-/** The filter commands through which a backup file can be piped on its Proxmox node. */
+/** The commands that can process a backup file on its Proxmox node while the file is being read. */
 export type Filter =
   | {readonly kind: 'from'; readonly start: number}
   | {readonly kind: 'prefix-checksum'; readonly bytes: number}
@@ -27,8 +27,8 @@ const CHECKSUM_LINE = /^([\da-f]{64}) {2}-$/m
 const MAX_OUTPUT_BYTES = 2 ** 16
 
 /**
- * Returns the program that runs a command as root on a node. Fails if the cluster cannot be reached, and like
- * `NodeSshService.target`.
+ * Builds the SSH invocation that runs a command as root on a node. Fails if the cluster cannot be reached, or if
+ * `NodeSshService.target` fails.
  */
 export function onNode(autopilot: Autopilot, node: string, command: NodeCommand): Async<Program> {
   return safeTry(async function* () {
@@ -88,8 +88,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If the consumer failed before the end of the stream, report its error. If it failed at the end, the stream may
-    // have been cut short, so first check whether reading the backup file failed.
+    // If the stream's consumer failed midway, report its error. If it failed at the end of the stream, the data might
+    // have been truncated, so check for a read error first.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

@@ -130,9 +130,8 @@ function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): str
 }
 
 /**
- * Returns a Compose override file that makes relative bind mounts start at `mountFolder`. Returns undefined if there
- * are no such mounts. This is needed for Portainer, which keeps a stack's files and its mounted data in different
- * folders.
+ * Returns a Compose override file that resolves relative bind mounts against `mountFolder`, or undefined if there are
+ * no such mounts. Portainer needs this, because it keeps a stack's Compose files and mounted data in different folders.
  */
 export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
   if (invocation.mountFolder === undefined) return undefined

@@ -52,8 +52,8 @@ export function applicationPaths(
     const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
     const optional = [
       ...leftover,
-      // Bind mounts of services without a container are optional, because Docker creates the folders only at the first
-      // start.
+      // If a Compose service has no container yet, its bind-mounted folders are allowed to be missing. Docker creates
+      // them only at the first start.
       ...notCreated.flatMap(({binds}) => binds),
       // Back up the whole folder that holds a Portainer stack's relative bind mounts. If each mount were backed up
       // separately, an empty one would be reported as a problem.

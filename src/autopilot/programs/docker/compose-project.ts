@@ -189,14 +189,17 @@ export function newImageMark(image: string): string {
   return `homelab-new/${image.slice(0, at).toLowerCase().replaceAll(':', '__')}${image.slice(at)}`
 }
 
-/** Returns the local repository name under which a service's pre-update images are kept, tagged with the run ID. */
+/**
+ * Returns the local Docker image name under which a service's images from before an update are kept. Each image's tag
+ * is the run ID.
+ */
 export function keptImages(service: string): string {
   return `homelab-kept/${nameComponent(service)}`
 }
 
 /**
- * Returns the local Docker repository name for pulled images that are still too new to install (see the `min_age`
- * setting). Each is tagged with its image ID.
+ * Returns the local Docker image name for downloaded updates that are still too new to install (see the `min_age`
+ * setting). Each image's tag is its ID.
  */
 export function waitingImages(service: string): string {
   return `homelab-waiting/${nameComponent(service)}`

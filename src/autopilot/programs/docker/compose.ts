@@ -21,8 +21,8 @@ export interface ComposeProject extends ComposeLocation {
   readonly folder: string
   readonly invocation: ComposeInvocation
   /**
-   * The command for this project (`docker compose`, or `docker-compose` on Debian 12) with the options of `invocation`.
-   * Append a subcommand.
+   * The Compose command with this project's options, ready for a subcommand to be appended. It is `docker compose`, or
+   * `docker-compose` on Debian 12.
    */
   readonly program: Pick<Program, 'args' | 'command'>
   readonly isOld: boolean
@@ -96,8 +96,8 @@ export async function locateProject(
     const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it was renamed to another,
-    // such as compose.yaml. A later check refuses to start the project if its mounts have changed.
+    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it now has another standard
+    // name, such as compose.yaml. A later check refuses to start the project if its mounts have changed.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -127,9 +127,10 @@ function choose(
 }
 
 /**
- * Runs Compose to read a located project, and returns the project with its containers. Fails with `not-found` if files
- * are missing, with `not-supported` without Compose, and with `task-failed` if Compose rejects the files.
- * @param mayReuse true if no container will be recreated from the result, so that cached Compose output is good enough
+ * Reads a project's configuration by running Compose, and returns the project with its containers. Fails with
+ * `not-found` if files are missing, with `not-supported` without Compose, and with `task-failed` if Compose rejects the
+ * files.
+ * @param mayReuse true to allow cached Compose output; safe only if no container will be recreated from the result
  */
 export async function renderProject(
   location: ComposeLocation,
@@ -193,8 +194,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Remember the mounts of a Compose service even if it has no container now. `docker compose down` may be in the
-  // middle of removing the project's containers.
+  // Keep the recorded mounts of a Compose service that currently has no container. `docker compose down` might be in
+  // the middle of removing the project's containers.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

@@ -79,8 +79,8 @@ export async function listContainers(
 }
 
 /**
- * Like `listContainers`, with the same failures, but skips `isFinishedJob`, which costs several commands per exited
- * container.
+ * A faster `listContainers` that does not detect finished one-off jobs, which would take several commands per exited
+ * container. Fails like `listContainers`.
  */
 export async function inspectContainers(
   filters: readonly string[],
@@ -98,7 +98,9 @@ export async function inspectContainers(
   })
 }
 
-/** Adds `isFinishedJob` to the result of `inspectContainers`. Fails like `Programs.run`. */
+/**
+ * Marks the Docker containers that are finished one-off jobs, by setting `isFinishedJob`. Fails like `Programs.run`.
+ */
 export async function withFinishedJobs(
   containers: readonly Container[],
   host: RemoteHost | undefined,
@@ -110,8 +112,8 @@ export async function withFinishedJobs(
 }
 
 /**
- * Removes the labels that a container inherited from its image, because they are unreliable. Images built by Compose
- * carry a project name, and an image author can set any label, including those with file paths.
+ * Removes the labels that a container inherited from its image. They are unreliable: an image built by Compose carries
+ * the name of the project that built it, and an image author can set any label, even one that points to a file.
  */
 function ownLabels(labels: Labels, inherited: Labels): Labels {
   const isOwn = (name: string): boolean => labels[name] !== undefined && labels[name] !== inherited[name]

@@ -46,8 +46,8 @@ export interface LabeledInvocation {
 type Probe = (path: string) => string
 
 /**
- * Reads from container labels how Compose was called, most recent call first. One project can have several entries,
- * because a later call with other options recreates only the changed containers. Fails like `Programs.run`.
+ * Reads the options of past Docker Compose commands from container labels, newest first. One project can have several
+ * sets of options, because Compose recreates and relabels only the containers that changed. Fails like `Programs.run`.
  * @param containers all containers of the host, newest first
  */
 export function labeledInvocations(
@@ -89,11 +89,12 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
     const hasDefault = defaults.filter((file) => isFile(file)).length > 0
 
     const labeled = resolveList(fileList, locate, isFile)
-    // If the Compose files in the container's label had default names and one is gone, search for the default names
-    // again. Users often rename docker-compose.yml to compose.yaml.
+    // A container's label can name a Compose file that has since been renamed, often from docker-compose.yml to
+    // compose.yaml. So if the label has only default file names and one file is gone, search the folder for default
+    // names.
     const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
     const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
-    // Correct the list of env files from the container's label. It may include a default `.env` file that does not
+    // The list of env files in the container's label can be wrong. It might include a default `.env` file that does not
     // exist, and Portainer sometimes omits its `stack.env` file.
     const envFiles = resolveList(envList, locate, isFile).filter((file) => file !== `${folder}/.env` || isFile(file))
     if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0)
@@ -129,8 +130,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a container that manages Docker, such as Portainer. Only such containers are trusted as a source of Compose
- * files, because the autopilot starts these files as root.
+ * True for a container that manages Docker, such as Portainer. Compose files inside any other container are not
+ * trusted, because the autopilot would run them as root.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>

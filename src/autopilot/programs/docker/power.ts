@@ -9,8 +9,8 @@ import {checkMounts} from './drift.js'
 const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'running'].includes(status)
 
 /**
- * Stops all containers of a Docker service, including those that only carry its project label. Fails like
- * `readApplication`, and with `task-failed` if Docker cannot stop one.
+ * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
+ * Fails like `readApplication`, and with `task-failed` if Docker cannot stop one.
  */
 export function stopApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -31,8 +31,8 @@ export function stopApplication(service: DockerService, programs: Programs): Res
 }
 
 /**
- * Starts the containers of a Docker service that last ran. Existing containers are not recreated. Fails with `conflict`
- * if a deleted container would come back with different mounts.
+ * Starts a Docker service's containers, without recreating those that exist. Fails with `conflict` if a deleted
+ * container would be recreated with different mounts.
  */
 export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -46,8 +46,8 @@ export function startApplication(service: DockerService, programs: Programs): Re
       yield* await programs.run({...project.program, args, host})
     }
 
-    // Do not start a stopped non-Compose container without a restart policy. It may be a job that must not run twice,
-    // such as a Nextcloud AIO restore.
+    // By default, a container that Compose did not create is started only if it has a restart policy. Without one, it
+    // might be a job that must not run twice, such as a Nextcloud AIO restore.
     const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
       if (stopped.includes(name) || service.container !== undefined) return true
       return own === undefined ? restarts : project === undefined && isFinishedJob !== true
@@ -67,8 +67,8 @@ function docker(
   {host}: Application,
   programs: Programs,
 ): ResultAsync<string, Failure> {
-  // Docker deletes a container that was started with --rm as soon as it stops, so accept a failure for such a
-  // container.
+  // Ignore the error if the container was started with --rm, because Docker deletes such a container as soon as it
+  // stops.
   const accepted = isAutoRemoved === true ? [0, 1] : [0]
   return new ResultAsync(programs.run({command: 'docker', args: [change, id], host}, {accepted}))
 }

@@ -117,7 +117,10 @@ export function recreateContainer(
   })
 }
 
-/** Starts a container if it is stopped. Unraid stops a rebuilt container that is not in the autostart list. */
+/**
+ * Starts a container if it is stopped. This is needed after a rebuild, because Unraid then stops containers that are
+ * not in its autostart list.
+ */
 export function startContainer(server: Server, name: string): Async<unknown> {
   return docker(server, 'start', name)
 }

@@ -101,6 +101,7 @@ function parityCheckOf(variables: IniSection): ParityCheck {
   if (number('sbSynced') === 0) return {state: 'never', errors}
   if (number('sbSyncExit') === CANCELLED) return {state: 'cancelled', errors}
   if (number('sbSyncExit') !== 0) return {state: 'failed', errors}
-  // A parity check that has just started has neither a position nor an end time.
+  // Unraid reports no progress for a parity check that has just started, so treat a check without an end time as
+  // running.
   return {state: number('sbSynced2') === 0 ? 'running' : 'completed', errors}
 }

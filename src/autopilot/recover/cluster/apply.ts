@@ -184,8 +184,9 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // An earlier recovery attempt may have created this resource without one of its settings, because the setting
-    // refers to something missing. If so, report what is missing again, instead of "already exists".
+    // An earlier recovery attempt might have skipped a setting of this resource because it refers to something that
+    // does not exist. In that case, report the missing reference again, instead of reporting that the resource already
+    // exists.
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false

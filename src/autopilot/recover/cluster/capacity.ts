@@ -49,8 +49,8 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
 }
 
 /**
- * Returns the space that a guest's volumes need. A thin volume needs space only for its data, which is assumed to be
- * spread evenly over the disks.
+ * Returns the space that a guest's volumes need on a storage. Thin-provisioned volumes count only with their used
+ * space. To estimate that, all of the guest's disks are assumed to be equally full.
  */
 function spaceNeededBy({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
   const total = sum(volumes.map(({sizeBytes}) => sizeBytes))

@@ -35,8 +35,8 @@ export function toDesired(resources: readonly SavedResource[]): Desired[] {
 }
 
 /**
- * Merges the list settings of two versions of a resource, by adding the items that only `others` has. The cluster's
- * existing firewall rules stay first, so that they keep their precedence.
+ * Merges the list settings of two versions of a cluster resource, without duplicating items. The cluster's existing
+ * firewall rules stay first, so that they keep their precedence.
  */
 function withItemsOf(kind: string, settings: Settings, others: Settings, position: 'first' | 'last'): Settings {
   function merged(key: string, value: Value, other: Value): Value {

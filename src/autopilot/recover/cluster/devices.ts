@@ -20,8 +20,8 @@ export interface Host {
 export interface MissingResource {
   readonly reason: string
   /**
-   * True if a recovered guest keeps this config line even though its device or file is missing on the new node. Such
-   * lines are either harmless or cannot be removed separately.
+   * True if the missing device or file stays in the recovered guest's configuration. This applies if its config line is
+   * harmless, or cannot be removed separately.
    */
   readonly isKept?: boolean
 }

@@ -19,7 +19,7 @@ const ACCESS_PORTS = [8006, 22]
 export interface Client {
   /** The host name or address from the URL of the Proxmox API. */
   readonly endpoint: string
-  /** The addresses of this machine. */
+  /** The IP addresses of the machine that runs the recovery. */
   readonly addresses: readonly string[]
 }
 

@@ -14,8 +14,9 @@ export const CHOSEN = 'chosen with --map'
 const KINDS: readonly MappedKind[] = ['storage', 'bridge', 'node']
 
 /**
- * Parses the values of `--map`: `KIND:OLD=NEW`, or `OLD=NEW` if only one kind has the old name. Fails with `usage` for
- * a malformed value, an unknown name, or two replacements for one name.
+ * Parses the values of `--map`, which rename nodes, storages and bridges during a recovery. The format is
+ * `KIND:OLD=NEW`; `KIND:` is optional if the old name is unambiguous. Fails with `usage` for a malformed value, an
+ * unknown name, or two replacements for one name.
  * @param old the names in the lost cluster
  * @param available the names that can replace them
  */
@@ -66,7 +67,10 @@ const listOf = (names: readonly string[]): string => [...new Set(names)].sort().
 /** Maps each node of the old cluster to the node that replaces it. */
 export interface NodeMap {
   readonly mapping: readonly NameMapping[]
-  /** Returns the new node for an old one. For an unknown or empty name, that is the node with the most memory. */
+  /**
+   * Returns the node that replaces a node of the lost cluster. For an unknown or empty name, returns the node with the
+   * most memory.
+   */
   of(old: string): TargetNode
 }
 

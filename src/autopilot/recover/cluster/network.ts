@@ -57,8 +57,9 @@ export function overlaps(first: string, second: string): boolean {
 }
 
 /**
- * Plans the network interfaces of the new nodes. Interfaces are only added, never changed. Guests on the old management
- * bridge move to the new management bridge. Other guests keep their bridge. `--map` overrides both rules.
+ * Plans the network interfaces that a recovery adds to the new nodes. Existing interfaces are never changed. Guests on
+ * the old management bridge move to the new one, and other guests keep their bridge. The user can choose different
+ * bridges with `--map`.
  */
 export class NetworkPlan {
   readonly mapping: NameMapping[] = []
@@ -83,8 +84,8 @@ export class NetworkPlan {
   }
 
   /**
-   * Returns the network interfaces that the recovery has to create. This includes those that an earlier attempt has
-   * configured, because they may not be active yet.
+   * Returns the network interfaces that the recovery has to create. Interfaces configured by an earlier recovery
+   * attempt are included, because they might not be active yet.
    */
   resources(): SavedResource[] {
     return [...this.#planned].flatMap(([node, interfaces]) =>

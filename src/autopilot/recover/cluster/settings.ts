@@ -28,8 +28,8 @@ export class Selection {
   readonly manual: Note[] = []
 
   /**
-   * Adds a cluster resource to the recovery, unless the export lacks one of its secrets. Restoring it without the
-   * secret could be unsafe. For example, an authentication realm would lose its second factor.
+   * Adds a cluster resource to the recovery plan, unless one of its secrets is missing from the cluster export.
+   * Restoring it without the secret could be unsafe: for example, a login realm would lose two-factor authentication.
    */
   add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {

@@ -8,7 +8,10 @@ import type {PathProbe, Target, TargetNode} from './target.js'
 import type {NameMapping, Note} from './types.js'
 
 export interface StoragePlan {
-  /** The storages to create. Existing ones are included too, so that their differences are reported. */
+  /**
+   * The storages that the recovery should create. Storages that already exist are included, so that differences from
+   * their backed-up settings are reported.
+   */
   readonly resources: readonly SavedResource[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
@@ -111,7 +114,7 @@ export async function planStorages(
   }
 
   // Chooses a replacement for a storage that is not usable on the new node. A resumed recovery must make the same
-  // choice, so the ranking ignores anything that may have changed since, such as free space.
+  // choice, so the choice does not depend on values that change, such as free space.
   function substitute(node: TargetNode, content: string): string | undefined {
     const isOld = ({storage}: StorageState) =>
       !storage.startsWith('local') && settingsOf(saved, 'storage', storage) !== undefined

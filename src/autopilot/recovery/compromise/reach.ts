@@ -121,7 +121,8 @@ export class BypassFinder {
     const remote = this.#remotes.get(other.name)
     if (remote !== undefined)
       return remote.includes(host) || (bucket !== undefined && repository.includes(`:${bucket}`))
-    // For S3, compare buckets as well as hosts, because a cloud provider has many customers on one host.
+    // Two S3 repositories count as the same storage only if both host and bucket match, because a cloud provider serves
+    // many customers from one host.
     if (bucket !== undefined && bucketOf(repository) !== undefined)
       return bucketOf(repository) === bucket && repositoryHost(repository)?.toLowerCase() === host
     return (repository !== '' || root !== undefined) && locations.ofFolder(other.backup).with.some(isThere)

@@ -38,14 +38,14 @@ interface RecoverySource {
   /** A hint that tells the user how to bring this recovery bundle or printed recovery kit up to date. */
   readonly update: string
   /**
-   * True if a printed recovery kit gives the user the credentials of the Proxmox storages. The kit may contain them, or
-   * open a recovery bundle that does.
+   * True if the user can get the Proxmox storage credentials with a printed recovery kit, either directly or from the
+   * recovery bundle that the kit unlocks.
    */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /**
-   * The backup copies that the saved config file defines, as `service@destination`. Undefined if an older version of
-   * homelab saved the file.
+   * The backup copies defined by the config file in this recovery bundle or recovery kit, as `service@destination`.
+   * Undefined if an older version of homelab did not record them.
    */
   readonly targets: readonly string[] | undefined
 }
@@ -67,8 +67,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Collect the destinations to suggest for `recovery-kit --destination`. Local folders are included too: a recovery
-  // kit for a folder also contains the config file, if that is needed to reach a backup server.
+  // Collect the backup destinations to suggest for `recovery-kit --destination`. Include local folders, because their
+  // recovery kits can contain the config file, which says how to reach the backup server.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -142,8 +142,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
       name: 'the recovery kit',
       update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Assume that a recovery kit contains all current passwords only if it was printed without `--destination`. With
-      // that flag, the kit points to one backup destination instead of being self-contained.
+      // Only a recovery kit printed without `--destination` is assumed to contain all current passwords. A kit printed
+      // with that flag points to one backup destination instead.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -162,8 +162,8 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns the newest backup on each of a destination's disconnected disks, which an attacker cannot reach. These are
- * the most recently used disk, if it is offline now, and any other disks in the rotation.
+ * Returns a destination's backups on disconnected disks, which an attacker cannot reach. One comes from the most
+ * recently used disk, if it is offline, and one from the other disks in the rotation.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot

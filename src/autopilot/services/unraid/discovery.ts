@@ -94,8 +94,8 @@ export function dockerService(application: DiscoveredApplication): Found {
 }
 
 /**
- * Discovers the VMs on an Unraid server, and saves the folders of their disks in the settings. A restore may write only
- * to known folders, and they cannot be looked up once a VM is deleted.
+ * Discovers the VMs on an Unraid server, and saves their disk folders in the settings. A restore needs this list,
+ * because it writes only to known folders and cannot look them up for a deleted VM.
  */
 function virtualMachines(
   server: string,

@@ -31,8 +31,8 @@ export const unraid: ServiceKind = {
   },
   checks: () => [{type: 'unraid'}],
   finder: {
-    // On Unraid, end the discovery script here. `discoverServer` finds the containers and VMs, so the generic discovery
-    // must not run as well.
+    // If the host runs Unraid, skip the rest of the service discovery script. `discoverServer` finds Unraid's
+    // containers and VMs instead.
     script: `if [ -f ${STATE_FOLDER}/var.ini ]; then echo "unraid $(uname -n)"; exit; fi`,
     read: (name, address, programs) => discoverServer(name.toLowerCase(), address, programs),
   },

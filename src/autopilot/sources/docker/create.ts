@@ -142,9 +142,9 @@ function create({definition, image, name}: RecordedContainer, imageId: string, d
 }
 
 /**
- * Runs a step for each container, and retries failed ones as long as others succeed. This handles dependencies: a
- * container that uses another's network or volumes fails until that one is ready. Returns the first failure of a
- * container that never succeeded.
+ * Runs a step for each container, and retries the failed containers until a round makes no progress. This handles
+ * dependencies: for example, a container that shares another's network fails until that one is ready. If some
+ * containers never succeed, returns the first of their failures.
  */
 export function retryInDependencyOrder<T>(
   containers: readonly T[],

@@ -103,8 +103,8 @@ function definitionOf(inspected: Inspected, container: Container, nameOf: (id: s
 }
 
 /**
- * Adds a container's anonymous volumes to its configuration by name. Otherwise Docker would give the new container new,
- * empty ones.
+ * Adds the names of a container's anonymous volumes to its saved configuration. Without the names, Docker would
+ * recreate the container with new, empty volumes.
  */
 function withAnonymousVolumes({Binds, Mounts}: Inspected['HostConfig'], {mounts}: Container): object[] {
   const byTarget = new Map((Mounts ?? []).map((mount) => [mount.Target.replace(/(?<=.)\/+$/, ''), mount]))

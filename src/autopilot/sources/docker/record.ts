@@ -24,7 +24,10 @@ export function isPlainPath(text: string): boolean {
 }
 
 const path = z.string().check(z.refine(isPlainPath))
-/** A Docker name that no program can mistake for an option, and that cannot change the path of an API request. */
+/**
+ * The name of a Docker object, such as a container. The pattern rejects names that could be mistaken for a command-line
+ * option or change the path of an API request.
+ */
 const name = z.string().check(z.regex(/^\w[\w.-]*$/))
 const reference = z.string().check(z.regex(/^[\w[][\w.:/@[\]-]*$/))
 const strings = z.record(z.string(), z.string())
@@ -34,7 +37,7 @@ const imageSchema = z.object({
   id: z.string().check(z.regex(/^sha256:[\da-f]{64}$/)),
   /** The image name that the container uses, such as `postgres:16`. */
   name: reference,
-  /** Registry digests, such as `postgres@sha256:…`. Empty if the image came from no registry. */
+  /** The image's registry digests, such as `postgres@sha256:…`. Empty if the image did not come from a registry. */
   digests: z.array(reference.check(z.regex(/@sha\d+:[\da-f]+$/))),
   /** The platform of the image, such as `linux/amd64`. */
   platform: z.optional(z.string().check(z.regex(/^\w+(?:\/[\w.]+){1,2}$/))),
@@ -42,7 +45,9 @@ const imageSchema = z.object({
   isBuilt: z.optional(z.boolean()),
 })
 
-/** The arguments of the Engine API that create a container. Other containers are referred to by name. */
+/**
+ * The Docker Engine API arguments for creating a container. References to other containers use names instead of IDs.
+ */
 const definitionSchema = z.object({
   config: object,
   /** Docker's `HostConfig`, extended to attach the anonymous volumes by name. */
@@ -98,12 +103,12 @@ const recordSchema = z.object({
       mountFolder: z.optional(path),
     }),
   ),
-  /** The active services of the Compose project, as its files describe them. */
+  /** The Compose project's active services, as defined in its Compose files. */
   services: z.optional(z.array(serviceSchema)),
   containers: z.array(containerSchema),
   /** The application's Docker volumes. `path` is the host folder from which a volume's files were backed up. */
   volumes: z.array(z.object({name, path, driver: reference, options: strings, labels: strings})),
-  /** The networks. `definition` is the Engine API request that creates a network. */
+  /** The application's Docker networks. Each `definition` is the Docker Engine API request that creates the network. */
   networks: z.array(z.object({name: z.string(), definition: object})),
   /**
    * The application's paths that contain a symbolic link. The backup stores their files under the resolved `realPath`.

@@ -256,8 +256,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // Also allow restoring to the mounts of existing containers. The service's own path list is not enough, because it
-    // is unavailable if one of its volumes or folders is gone.
+    // Also allow the restore to write to the paths that the service's existing containers mount. The service's regular
+    // list of backup paths cannot be computed if one of its volumes or folders is missing.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]

@@ -8,8 +8,8 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * Suffix of a marker file: `PATH.homelab-restore` allows a restore to overwrite PATH where it would otherwise skip or
- * refuse it. Users can create this file. A restore also creates it, so that a retry can finish a half-restored path.
+ * A restore skips or refuses to overwrite some paths. Creating the file `PATH.homelab-restore` allows it to overwrite
+ * PATH anyway. The restore also creates this file itself, so that a retry can finish a half-restored path.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -26,7 +26,8 @@ export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
  * a backup could be forged.
  */
 export function isSensitive(path: string): boolean {
-  // Rootless Docker keeps its volumes in a hidden folder.
+  // Docker volumes are not sensitive, even though they are in /var/lib/docker or, for rootless Docker, in a hidden
+  // folder.
   const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
   return !isVolume && (SENSITIVE_PATH.test(path) || BROAD_FOLDER.test(path) || isSystemPath(path))
 }
@@ -55,8 +56,8 @@ export interface HostState {
   readonly targets: ReadonlyMap<string, Target>
   readonly neighbors: readonly Neighbor[]
   /**
-   * The paths that the config file and the host confirm as belonging to the application. Paths that only the backup
-   * names are not trusted.
+   * The paths that belong to the application according to the config file and the host. A path is not trusted just
+   * because it appears in the backup.
    */
   readonly trusted: readonly string[]
   /** The absolute paths in the `exclude` setting of the service. */
@@ -72,7 +73,10 @@ export interface Roots {
    * a skipped path.
    */
   readonly kept: readonly string[]
-  /** The host paths that get a `.homelab-restore` file while the restore runs, so that a retry may overwrite them. */
+  /**
+   * The host paths that the restore marks with a `.homelab-restore` file while it runs. If the restore is interrupted,
+   * that file allows a retry to overwrite them.
+   */
   readonly permits: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -124,8 +128,8 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
-    // If a container mounts a single file, restore over it, because it is probably the application's configuration.
-    // Skip it if the host or another application uses it too.
+    // Overwrite a file that is mounted individually into a container, because it is probably the application's
+    // configuration. Skip the file if it is a system file, or if another application uses it too.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
     return content === 'nothing' || !(isShared || isSensitive(path))
   }
@@ -175,7 +179,7 @@ export function chooseRoots(
   })
 }
 
-/** Fails with `refused` if a restore must not write to a path, or could not. */
+/** Fails with `refused` if restoring to a path is unsafe or impossible. */
 export function checkTarget(
   service: string,
   {detachedVolume, hasPermit, path}: Target,
@@ -208,12 +212,12 @@ function checkWriters(service: string, path: string, users: readonly Neighbor[])
 }
 
 /**
- * Returns the other containers that use files under a path being restored. Each one lists only the paths that overlap
- * with it.
+ * Returns the other applications' containers that use files under a path being restored. Each container's path list is
+ * reduced to the paths that overlap with the restored path.
  */
 function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
-  // A container that mounts a parent folder of the project is not a conflict. Tools such as Portainer and Dockge do
-  // that, but store no data of their own in the project.
+  // Ignore containers that mount a parent folder of the Compose project. Tools such as Portainer and Dockge do that,
+  // but store no data of their own in the project.
   const isOverview = (path: string): boolean =>
     isSystemPath(path) || (projectFolder !== undefined && path !== projectFolder && isWithin(projectFolder, path))
   const overlaps = (path: string): boolean => isWithin(path, root) || (isWithin(root, path) && !isOverview(path))

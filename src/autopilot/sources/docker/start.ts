@@ -67,8 +67,9 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     // container exits immediately, the error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // Start the containers that `compose up` skips: those created without Compose, and those in other profiles. If no
-    // container was running at backup time, start them all, because a pre-backup hook may have stopped them.
+    // Start the containers that `compose up` skips: those created without Compose, and those in inactive Compose
+    // profiles. If a service without Compose was stopped at backup time, start it anyway, because a pre-backup hook
+    // might have stopped it.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
@@ -123,7 +124,7 @@ function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplic
   // Pull only missing images, because `pull_policy: always` would otherwise replace the restored versions with newer
   // ones. Compose v1 never does that, so it needs no flag.
   const pull = project.isOld ? [] : ['--pull', 'missing']
-  // Some versions of Compose copy inline configs and secrets only into containers that they create themselves.
+  // Some Compose versions do not copy inline configs and secrets into containers that were created without Compose.
   const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
   const hasContainers = isRecorded && record.containers.length > 0
   const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)

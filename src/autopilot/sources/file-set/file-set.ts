@@ -81,8 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Fail if the host's file list is clearly incomplete: either none of the backed-up paths is in it, or a generated
-      // file such as a database dump is missing. Other paths may be missing because of exclude patterns.
+      // Fail if the list of files to back up is clearly incomplete: it has none of the configured paths, or it lacks a
+      // generated file such as a database dump. A single missing path is not an error, because it could be excluded.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }
@@ -111,8 +111,8 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   if (name === undefined) throw new Error('the list of files is malformed')
   const type = Number.parseInt(mode, 16) & TYPE_MASK
   if (type === SOCKET) return undefined
-  // Some filesystems store times in whole seconds. There, treat a file that was just modified as changed, because a
-  // second write could leave its ctime the same.
+  // Some filesystems store times in whole seconds. On those, always treat a recently modified file as changed, because
+  // another write within the same second would not change its ctime.
   const isUncertain = ctime.endsWith('.000000000') && Math.abs(now - Number(ctime)) <= TIME_STEP
   return {
     path: absoluteName(name),

@@ -34,10 +34,11 @@ const HEAD = String.raw`${UNPACK}
 printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
 
 /**
- * Shell script that checks a dump for damage. It prints `damaged` if it finds any, followed by the dump's last bytes.
+ * Shell script that checks a database dump. It prints `damaged` if the dump is damaged, and then the dump's last bytes.
  * $1: the dump file, $2: its format
- * pg_restore and unzip may be missing or too old, so their other errors are ignored. For pg_dumpall, the script looks
- * for the final "dump complete" line, because a dump cut off between two databases also looks complete.
+ * Errors of pg_restore and unzip count only if they indicate damage, because these tools might be missing or too old. A
+ * pg_dumpall dump must have its final "cluster dump complete" line, because a dump cut off between two databases would
+ * otherwise look complete.
  */
 const TAIL = String.raw`${UNPACK}
 case $2 in
@@ -105,8 +106,8 @@ function problemOf({contents: {format, head}, hadFormat}: DumpToCheck, {bytes, w
   if (word !== '') return INCOMPLETE
   if (isEmptyDump(head)) return EMPTY
   if (format !== undefined) return format.isComplete(bytes) ? undefined : INCOMPLETE
-  // A dump tool may have written an error message instead of a dump. Assume that only if the file is short text. Other
-  // unrecognized contents may be encrypted, or come from another program.
+  // A dump tool might have written an error message instead of a dump. Suspect this only for short text files. Other
+  // unrecognized files might be encrypted, or come from another program.
   const isShortText =
     head.length < HEAD_BYTES && !head.includes('\0') && !/^(?:-----BEGIN |age-encryption|Salted__)/.test(head)
   return isShortText && (hadFormat || isErrorMessage(head)) ? NO_DUMP : undefined

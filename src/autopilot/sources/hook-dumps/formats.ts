@@ -1,4 +1,4 @@
-/** The first or the last bytes of a file after decompression, with one character per byte. */
+/** The beginning or end of a decompressed file, as a string with one character per byte. */
 type Excerpt = string
 
 export interface DumpFormat {
@@ -27,7 +27,8 @@ function endsWithStatement(tail: Excerpt): boolean {
   return /(?:;|\*\/|^GO|^\\\.|^\\unrestrict \w+)\s*$/.test(last)
 }
 
-// `$` also matches before a carriage return, which `docker exec --tty` adds to every line.
+// In these regular expressions, `$` also matches before a carriage return. This matters because `docker exec --tty`
+// adds one to every line of a dump.
 const POSTGRESQL = /^-- PostgreSQL database dump$/m
 const isPostgresqlComplete = closedBy(/^-- PostgreSQL database (?:cluster )?dump complete$/m, POSTGRESQL)
 const MYSQL = /^-- (?:MySQL|MariaDB) dump /m

@@ -6,23 +6,25 @@ import type {Component, DumpRecord} from '../../settings/component.js'
 import {hasArchiveName, hasDumpName, matcherOf} from './names.js'
 
 /**
- * The problems that a dump can have. The records of existing backups contain these exact texts, so they must not
- * change.
+ * The messages for problems with a database dump. Existing backups store these exact texts, so they must not change.
  */
 const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
 export const EXCLUDED = 'pre writes it to an excluded path'
 export const MISPLACED = 'pre writes it to another folder'
 
 const REMEDY = 'check the command in the pre hook'
-/** The age at which an occasional dump counts as stale. It is long enough for dumps that are written monthly. */
+/**
+ * A database dump that is not rewritten for every backup counts as stale at this age. The limit allows for monthly
+ * dumps.
+ */
 const MAX_AGE_SECONDS = 32 * 86_400
 /**
- * The number of backups in which a file must change during the `pre` hook before it counts as that hook's dump. A
- * single change could be a coincidence.
+ * A file counts as a database dump once the pre-backup hook has changed it in this many backups. A single change could
+ * be a coincidence.
  */
 const WRITES_TO_CONFIRM = 2
 
-/** A database dump file that the previous backup has recorded. */
+/** A database dump file that is listed in the previous backup's metadata. */
 export interface KnownDump extends DumpRecord {
   readonly name: string
   readonly problem?: string | undefined
@@ -38,7 +40,7 @@ export interface FoundFile {
 /** A file that may be a database dump. It has changed since the previous backup, and has been checked for damage. */
 export interface CheckedDump extends FoundFile {
   readonly name: string
-  /** False if the file was written before the `pre` hook started. */
+  /** False if the possible dump file was written before the pre-backup hook started. */
   readonly isFromHook: boolean
   readonly isLikely: boolean
   readonly format?: string | undefined
@@ -57,8 +59,8 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
 }
 
 /**
- * Infers how regularly a database dump was written, from backups made by older homelab versions. Those versions did not
- * mark files as dumps. They only recorded when the pre-backup hook failed to write one.
+ * Infers how regularly a database dump was written, using backups from older homelab versions. Those versions did not
+ * mark files as dumps. They only recorded a problem if the pre-backup hook failed to write a dump.
  */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
@@ -75,7 +77,7 @@ function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRe
 export interface DumpScan {
   readonly known: readonly KnownDump[]
   readonly checked: readonly CheckedDump[]
-  /** All possible database dump files that were found, including known dumps that have not changed. */
+  /** All files that might be database dumps, including known dumps that have not changed. */
   readonly found: readonly FoundFile[]
   readonly startedAt: number
   readonly isFirstBackup: boolean
@@ -121,8 +123,8 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // If a database dump was missing from the previous backup, reset the count of consecutive backups that had it. It may
-  // be a weekly dump, which should not be expected in every backup.
+  // If the previous backup had no fresh database dump, reset the count of consecutive dumps. The dump might be written
+  // only weekly, and should then not be expected in every backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
@@ -135,8 +137,8 @@ function writtenDump(
     : {writes, streak: streak < WRITES_TO_CONFIRM ? 0 : streak}
   const format = files.find((file) => file.format !== undefined)?.format
   const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
-  // Track a file only if it is probably or certainly a database dump. Otherwise, an application deleting its own file
-  // would trigger a missing-dump alert.
+  // Remember a file's path only if the file is likely to be a database dump. Tracking other files would cause a false
+  // missing-dump alert when an application deletes one.
   const paths = isLikely || counts.writes >= WRITES_TO_CONFIRM ? files.map(({path}) => path) : []
   return {
     name,

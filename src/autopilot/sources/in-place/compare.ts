@@ -34,8 +34,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const inodeOfGroup = new Map<string, string>()
 
   /**
-   * True if a file is hard-linked to the same other files on the host as in the backup. Only files that have already
-   * been compared are considered.
+   * True if a file has the same hard links on the host as in the backup. Considers only links to files that have
+   * already been compared.
    */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
@@ -80,8 +80,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
 }
 
 /**
- * Compares a symbolic link's target on the host with that in the backup. restic before 0.17 corrupts targets that are
- * not UTF-8. In that case, the link on the host is kept.
+ * True if a symbolic link has the same target on the host as in the backup. restic before 0.17 corrupts targets that
+ * are not UTF-8, so a target that differs only by this corruption counts as the same.
  */
 function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
   return stored === present || stored === toBytes(toText(present))
@@ -125,8 +125,8 @@ function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
 }
 
 /**
- * If one hard link to a file has to be restored, marks its other links for restoring too. Otherwise, they would no
- * longer be linked afterwards.
+ * If a hard-linked file has to be restored, marks all of its links for restoring. Restoring just one of them would
+ * break the link.
  */
 function replaceLinkGroups(tree: Tree): void {
   const changed = new Set<string | undefined>()

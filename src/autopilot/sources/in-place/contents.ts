@@ -48,8 +48,8 @@ export interface BackupSource {
   readonly path: string
   readonly stream: Stream
   /**
-   * Direct access to the backup's restic snapshot. It is preferred to a tar archive from restic, which would lose hard
-   * links, FIFOs and exact times.
+   * Direct access to the files in the backup's restic snapshot. This is better than having restic export a tar archive,
+   * which loses hard links, FIFOs and exact timestamps.
    */
   readonly snapshot: Snapshot['files']
 }

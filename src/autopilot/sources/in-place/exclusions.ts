@@ -44,8 +44,8 @@ function expressionOf(pattern: string): RegExp {
 }
 
 /**
- * Converts a glob character class to a regular expression. An unsupported class matches any character, so that no
- * excluded file is moved.
+ * Converts a character class in an exclude pattern, such as `[a-z]`, to a regular expression. An unsupported class
+ * matches any character, so that a restore excludes too many files rather than too few.
  */
 function classOf(token: string): string {
   const source = token.replace(/^\[!/, '[^')
@@ -56,7 +56,7 @@ function classOf(token: string): string {
   }
 }
 
-/** Returns the files and folders of this installation that a restore must neither move nor write, by their paths on the host. */
+/** Returns the host paths of the autopilot's own files and folders. A restore must not move or overwrite them. */
 export async function ownPaths(
   service: ServiceSettings,
   {roots, tree}: Placement,
@@ -78,8 +78,8 @@ export async function ownPaths(
 }
 
 /**
- * Resolves a path from the config file to its real paths on the host. Returns none if it is outside the folders being
- * restored.
+ * Resolves a path from the config file to its real paths on the host. Returns an empty list if the path is outside the
+ * folders being restored.
  */
 export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
   return roots.flatMap((root) => {

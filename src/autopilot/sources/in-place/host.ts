@@ -25,7 +25,10 @@ interface Command {
   readonly accepted?: readonly number[]
 }
 
-/** Quotes a file name for a script. Unlike an argument of a program, a script can contain names that are not UTF-8. */
+/**
+ * Quotes a file name for a shell script. Scripts are used because, unlike the arguments that Node passes to a program,
+ * they can contain names that are not UTF-8.
+ */
 export function quote(name: ByteString): string {
   return `'${name.replaceAll("'", String.raw`'\''`)}'`
 }

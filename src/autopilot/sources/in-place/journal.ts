@@ -64,7 +64,7 @@ export class Listing {
   }
 }
 
-/** Returns the service's files and folders as they were listed before a restore attempt changed them. */
+/** Returns the list of the service's files and folders that was recorded before a restore attempt changed them. */
 export function treeBefore({listing}: Attempt): Tree {
   const tree: Tree = new Map()
   for (const block of listing) {

@@ -14,7 +14,7 @@ export function withPreview(
 ): Async<RestorePlan> {
   if (files.previewRestore === undefined || !inPlace || part !== undefined || undo !== undefined) return okAsync(plan)
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
-  // A dump of a remote database server has no data directory, and is not loaded during a restore.
+  // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(
     ({database, paths = []}) => database?.method === 'dump' && paths.length > 1,
   )

@@ -45,8 +45,8 @@ export function restoreFiles(context: Context, payload: Payload, request: Reques
 
 /**
  * Restores a service's files in place, at their original paths.
- * @param metadataFolder absent when restoring a single file or folder, which needs neither stopping the service nor
- * loading databases
+ * @param metadataFolder omit this to restore a single file or folder; the service then keeps running, and no databases
+ * are loaded
  */
 function restore(context: Context, source: BackupSource, request: Request, metadataFolder?: string): Async<Outcome> {
   const {autopilot, service} = context
@@ -122,8 +122,8 @@ function errWithUndo(failed: RestoreFailure, canUndo: boolean, service: string):
 }
 
 /**
- * Returns the service's current metadata, which an undo needs to start it again. Undefined if the service does not
- * exist.
+ * Returns the service's metadata from before the restore. Undoing the restore needs this metadata to start the service
+ * again. Returns undefined if the service does not exist.
  */
 function describeService({autopilot, files, service}: Context): Promise<[string, string][] | undefined> {
   const described = files.describe?.(service, autopilot.programs) ?? okAsync(new Map<string, string>())

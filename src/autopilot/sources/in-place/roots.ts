@@ -107,8 +107,8 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
 }
 
 /**
- * Returns the paths in the backup whose location on the host must be looked up separately. These are the top-level
- * paths, and any folder that has since been moved away from its parent.
+ * Returns the backed-up paths whose location on the host cannot be derived from their parent folder. These are the
+ * top-level paths, and any folder that was moved after the backup.
  */
 function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {

@@ -139,8 +139,8 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
 }
 
 /**
- * Returns a warning for each dump from a `pre` hook that the user has to load by hand. Returns none if the backup also
- * contains a database server, which is restored automatically.
+ * Returns a warning for each database dump that a `pre` hook wrote, because the user must import it by hand after a
+ * restore. Returns no warnings if the backup also contains a database server, which is restored automatically.
  */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')

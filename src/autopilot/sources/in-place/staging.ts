@@ -83,7 +83,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Asy
       const total = (byDevice.get(device) ?? 0) + bytes
       const freeBytes = (changes.isSuperuser ? free : available) * blockBytes
       byDevice.set(device, total)
-      // Some network filesystems report no size at all.
+      // Skip the free space check if the filesystem reports no size, as some network filesystems do.
       if (!blocks || total <= freeBytes) continue
       const amounts = `the restore needs ${formatSize(total)} in ${toText(base)}, but only ${formatSize(freeBytes)} are free`
       return fail('no-capacity', amounts, {
@@ -96,9 +96,9 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Asy
 }
 
 /**
- * Extracts the changed files into private staging folders on their target filesystems, and returns the staged location
- * of each path. The folders are new, so they contain no symbolic links from the live data. Fails with the failure of
- * reading the backup, or like `runCommand`.
+ * Extracts the changed files from a backup into private temporary folders on their target filesystems, and returns each
+ * file's temporary path. The folders are new, so symbolic links in the live data cannot redirect the writes. Fails if
+ * the backup cannot be read, or like `runCommand`.
  */
 export function stage(
   site: RestoreSite,
@@ -117,8 +117,8 @@ export function stage(
 
   const extractedPath = (path: ByteString): ByteString => folderOf(path) + (source.snapshot ? storedPath(path) : path)
   /**
-   * Returns where a file is extracted before it is moved into place. restic uses the file's path in the backup, which
-   * may differ from its path on the host.
+   * Returns the temporary path to which a restore extracts a file before moving it into place. For restic, this is
+   * based on the file's path in the backup, which can differ from its path on the host.
    */
   function stagedPath(path: ByteString): ByteString {
     const extracted = extractedPath(path)
@@ -165,8 +165,8 @@ export function stage(
       yield* extractFrom(source.stream, changedEntries, unpackingProgram('/', site.host), site)
     } else {
       for (const [base, paths] of byBase) {
-        // List the hard links to a file next to each other, because a long list of paths is split across several
-        // extract commands.
+        // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list
+        // is split across several extract commands.
         const groups = groupBy(paths, (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))

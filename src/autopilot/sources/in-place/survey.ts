@@ -38,7 +38,7 @@ export interface RestoreSite extends Host, Scope {
   readonly service: string
 }
 
-/** A file as it is on the host now. */
+/** The current metadata of a file on the host that is being restored. */
 export interface LiveFile extends Attributes {
   readonly path: ByteString
   readonly type: string
@@ -55,11 +55,11 @@ export interface Survey {
   /** True if the user on the host has permission to change file ownership. */
   readonly isSuperuser: boolean
   /**
-   * The files and folders that exist on the host but not in the backup. A folder is listed instead of its contents if
-   * it can be moved aside as a whole, which requires that it contains no excluded path.
+   * The files and folders that exist on the host but not in the backup. A folder that contains no excluded path is
+   * listed as one entry, because the restore can move it aside as a whole.
    */
   readonly extras: readonly ByteString[]
-  /** Mount points and subvolumes, across which a file cannot be renamed. */
+  /** Mount points and Btrfs subvolumes. A rename cannot move a file into or out of them. */
   readonly boundaries: ReadonlySet<ByteString>
   /** Paths that cannot be moved, because they are or contain a mount point, a subvolume or a protected path. */
   readonly pinned: ReadonlySet<ByteString>

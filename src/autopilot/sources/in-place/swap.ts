@@ -45,8 +45,8 @@ displace() {
 
 /**
  * Shell function that creates and enters the private folder in which a restore keeps replaced files. It resets the
- * owner and mode, because a container may have run chown on everything. Errors from that are ignored, because some
- * filesystems have no owners.
+ * folder's owner and mode, in case a container has changed them recursively. It ignores errors from the reset, because
+ * some filesystems have no owners.
  */
 export const OPEN_STORE = `open_store() {
   [ -d "$1" ] || mkdir -p -- "$1"
@@ -61,8 +61,8 @@ export interface Moves {
   readonly id: string
   readonly displaced: readonly ByteString[]
   /**
-   * Maps each path that the restore replaces to the temporary file extracted from the backup. The two files have the
-   * same name and are on the same filesystem.
+   * Maps each destination path of a restore to the temporary file that will be moved there. The temporary file has the
+   * same name and is on the same filesystem.
    */
   readonly incoming: ReadonlyMap<ByteString, ByteString>
 }

@@ -56,8 +56,8 @@ export interface Root {
   /** The backed-up folder that contains the path being restored. The two are often the same. */
   readonly top: ByteString
   /**
-   * A restore normally moves the files that it replaces into the parent of the backed-up folder. False if that parent
-   * is unusable, for example because it is read-only.
+   * False if the parent of the backed-up folder is unusable, for example because it is read-only. A restore normally
+   * moves the replaced files there.
    */
   readonly hasUsableParent: boolean
 }
@@ -99,7 +99,7 @@ export function rebase(path: ByteString, from: ByteString, to: ByteString): Byte
   return (to === '/' ? '' : to) + path.slice(from === '/' ? 0 : from.length)
 }
 
-/** True for an absolute path without empty names, `.` and `..`. */
+/** True for an absolute path that has no empty, `.` or `..` segments. */
 export function isPlainPath(path: string): boolean {
   return path === '/' || (path.startsWith('/') && !/\/\.{0,2}(?:\/|$)|\0/.test(path))
 }

@@ -38,8 +38,8 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // Report the undo as limited to one file or folder only if every attempt of the restore was limited to that path.
-    // Otherwise, it affects the whole service.
+    // The undo applies to a single file or folder only if every restore attempt was limited to that path. In all other
+    // cases, it applies to the whole service.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -54,8 +54,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // Check that the restore to undo is still the latest one. Otherwise, retrying an undo that had in fact finished
-    // would revert the previous restore too.
+    // Undo a restore only if it is still the latest one. Without this check, repeating a finished undo would also
+    // revert the restore before it.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
     const site = siteOf(context, first)
@@ -127,7 +127,7 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 
 /**
  * Undoes one attempt of an in-place restore, and moves the restored files aside.
- * @param stores the folders that now hold those files are appended to this list
+ * @param stores collects the folders to which the restored files were moved
  */
 function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {

@@ -13,7 +13,7 @@ import type {ServiceFiles} from '../kind.js'
 import {checkPaths} from '../paths.js'
 
 const BOOT = '/boot'
-/** The folders with the Unraid version from before the last upgrade. */
+/** The folders in which Unraid keeps its previous version after an upgrade. */
 const PREVIOUS_VERSIONS = ['/boot/previous', '/boot/prev']
 /**
  * The files with Unraid's disk assignments. Restoring an old copy is dangerous: it may assign a data disk as parity,
@@ -22,7 +22,7 @@ const PREVIOUS_VERSIONS = ['/boot/previous', '/boot/prev']
 const ASSIGNMENTS = ['/boot/config/super.dat', '/boot/config/pools']
 
 export const bootFiles: ServiceFiles = {
-  // If the boot device has disconnected, its mount point is an empty folder.
+  // Check for the config folder, because a disconnected boot device leaves an empty mount point.
   paths: async (service, programs) => checkPaths(service, [`${BOOT}/config`], programs).map(() => [BOOT]),
   describe: (service, programs) =>
     diskAssignments(service, programs).map((lines) => new Map([['disk-assignments.txt', `${lines.join('\n')}\n`]])),
@@ -53,7 +53,7 @@ export function checkAssignments(
   {part, target}: RestoreRequest,
   roots: readonly string[],
 ): Async<void> {
-  // FAT does not distinguish upper from lower case.
+  // Ignore case, because Unraid's boot device uses the FAT filesystem.
   const overlaps = (file: string, path: string): boolean =>
     isWithin(file, path.toLowerCase()) || isWithin(path.toLowerCase(), file)
   const assignment = ASSIGNMENTS.find(

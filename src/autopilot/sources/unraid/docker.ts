@@ -95,8 +95,8 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
 }
 
 /**
- * Reconnects the containers that use the network of a service's container. Compose does that for its own projects.
- * Fails like `reconnectNetworkUsers`.
+ * Reconnects the containers that share the network of a service's container. Skips Compose projects, because Compose
+ * reconnects them itself. Fails like `reconnectNetworkUsers`.
  */
 export function reconnect({container, host}: ServiceSettings, programs: Programs): Async<void> {
   return container === undefined ? okAsync() : reconnectNetworkUsers({host, programs}, container)

@@ -15,8 +15,8 @@ interface Entry extends KeyOwner {
 }
 
 /**
- * Tracks the hosts on which a deployed autopilot's SSH key may be authorized. The list is stored on this machine, where
- * the container cannot change it.
+ * Tracks the hosts that might have a deployed autopilot's SSH key installed. The list is stored on this machine, so
+ * that the autopilot's container cannot change it.
  */
 export class KeyHosts {
   constructor(
@@ -28,7 +28,10 @@ export class KeyHosts {
     return path.join(stateFolder(this.environment), 'deployed', 'ssh-hosts.json')
   }
 
-  /** Returns the hosts that may accept the SSH key. Fails with `config-invalid` if the list file cannot be read. */
+  /**
+   * Returns the hosts that might have the autopilot's SSH key installed. Fails with `config-invalid` if the list of
+   * hosts cannot be read.
+   */
   list(): Result<ReachedHost[], Failure> {
     return this.read().map((entries) => entries.filter((entry) => this.isOurs(entry)).map(({host}) => host))
   }
@@ -44,8 +47,8 @@ export class KeyHosts {
   }
 
   /**
-   * True if a recorded SSH host belongs to this deployment. Hosts that were recorded for the same container with
-   * another config file count too.
+   * True if an entry in the list of SSH hosts belongs to this deployed autopilot. This includes entries made for the
+   * same container with a different config file.
    */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this

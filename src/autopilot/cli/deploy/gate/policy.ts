@@ -29,15 +29,15 @@ const NOTHING: NodeScope = {vmids: '(?!)', storages: '(?!)'}
 /** Guest config line that marks an unprivileged container. Root in a privileged container can take over its node. */
 const UNPRIVILEGED = 'unprivileged: 1'
 /**
- * Matches the tag of a temporary guest of a restore test. The VMID does not identify such a guest, because other guests
- * may use VMIDs in the test range.
+ * Matches the tag that marks a guest as a temporary restore test guest. The VMID is not proof of that, because other
+ * guests can also have VMIDs in the test range.
  */
 const TEST_GUEST = `tags: (?:.*;)?${TEST_TAG}(?:;.*)?`
 const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its node'
 
 /**
- * Returns the operations that the SSH key may run on the nodes. If there are none, the key is not installed on the
- * nodes.
+ * Returns the operations that the autopilot's SSH key is allowed to run on the nodes. If there are none, the key is not
+ * installed on the nodes.
  */
 export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): NodeGrant[] {
   if (needs.nodes.length === 0) return []
@@ -171,8 +171,8 @@ class Guests {
   }
 
   /**
-   * True if a container is privileged; false if its config is unknown. The SSH forced command checks this again on
-   * every request.
+   * True if a container is privileged. Returns false if its config is unknown, which is safe because the node checks
+   * this again for every SSH request.
    */
   isPrivileged({service = ''}: Need): boolean {
     const config = this.needs.facts.guests.get(service)?.config

@@ -163,8 +163,9 @@ done
 true`
 
 /**
- * Query that generates `CREATE USER` statements for missing accounts that own views or stored programs, which do not
- * work without their owner. The new accounts cannot log in. It reads the variables `@no_login` and `@existing`.
+ * SQL query that generates `CREATE USER` statements for the missing owners of views and stored programs. These objects
+ * do not work without their owner. The new accounts cannot log in. The query reads the variables `@no_login` and
+ * `@existing`.
  */
 const CREATE_DEFINERS = `
 SELECT CONCAT('CREATE USER IF NOT EXISTS ', account, ' ', @no_login, '; GRANT ALL ON ', quoted, '.* TO ', account, ';') FROM (
@@ -219,7 +220,10 @@ with_login "$dumper" --skip-extended-insert --no-autocommit --skip-dump-date --r
   --no-tablespaces --default-character-set=utf8mb4 --max-allowed-packet=1G --flush-privileges \\
   --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats "$@"`
 
-/** Prints the row count, database and name of each table in the dump $1. Fails if the dump is cut off. */
+/**
+ * Shell script that prints the row count, database and name of each table in the MySQL dump $1. Fails if the dump is
+ * truncated.
+ */
 export const COUNT_DUMP = `cut -b 1-500 <"$1" | LC_ALL=C awk '
   function unquote(line) {
     sub(/^[^\`]*\`/, "", line)

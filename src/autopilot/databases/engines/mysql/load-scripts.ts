@@ -98,8 +98,8 @@ fi
 stop`
 
 /**
- * Shell script that checks that the files named in its arguments are regular files in the folder $1. A symbolic link in
- * a backup could point to any file of the host.
+ * Shell script that checks that each named file in the folder $1 is a regular file. Symbolic links are rejected,
+ * because a link in a backup could point to any file on the host.
  */
 export const REQUIRE_FILES = `cd "$1" || exit
 shift

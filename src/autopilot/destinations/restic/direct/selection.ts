@@ -62,7 +62,7 @@ export function deletedFiles({code, stderr}: Outcome): string[] {
 
 function isGone(file: string): boolean {
   try {
-    // A name that is not valid UTF-8 cannot be looked up, so do not assume that the file was deleted.
+    // A file name that is not valid UTF-8 cannot be looked up on disk, so do not assume that the file was deleted.
     return !file.includes('\uFFFD') && fs.lstatSync(file, {throwIfNoEntry: false}) === undefined
   } catch {
     return false

@@ -100,7 +100,8 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     const overwritten = yield* request('PUT', CONTENTS)
     if (!(yield* isRefusal(yield* request('DELETE')))) return ok(allowed('deleting files'))
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
-    // Check that the test file can be read, because wrong credentials would also make the server refuse the deletion.
+    // Check that the credentials can read the test file. With wrong credentials, the refused deletion would not prove
+    // that the repository is immutable.
     const {body, status} = yield* request('GET')
     return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the test file: the server returned ${status}`)
   })

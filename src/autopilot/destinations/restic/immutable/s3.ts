@@ -17,7 +17,7 @@ export interface Bucket {
 }
 
 /**
- * Connects to the bucket of a repository. Fails with `not-supported` if the login has no access key.
+ * Connects to the S3 bucket of a restic repository. Fails with `not-supported` if the credentials have no access key.
  * @param address `https://host/bucket/prefix` or `host/bucket/prefix`
  */
 export function openBucket(address: string, login: Login): Async<Bucket> {

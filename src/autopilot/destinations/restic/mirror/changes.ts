@@ -2,7 +2,7 @@ import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import type {Async, FileSet, ListedFile} from '../../../catalog/payload.js'
 import {sortKey, type IndexEntry} from './index-file.js'
 
-/** Limits the memory that a remote host's file list can take. It is enough for about three million files. */
+/** Memory limit for the file list received from a remote host. It is enough for about three million files. */
 const MAX_LISTING_BYTES = 400 * 2 ** 20
 /** Separates the fields in a `PackedFile` string. It sorts before every file name, and never occurs in a valid path. */
 const SEPARATOR = '\0\0'

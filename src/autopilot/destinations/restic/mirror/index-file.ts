@@ -13,8 +13,8 @@ export interface IndexEntry extends TarEntry {
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
   /**
-   * A version number for a file that changed although its size and modification time did not. `mirrorTime` adds it to
-   * the file's time, so that restic notices the change.
+   * A counter for file changes that leave the size and modification time the same. `mirrorTime` adds the counter to the
+   * modification time, so that restic notices the change.
    */
   readonly revision?: number | undefined
 }
@@ -37,8 +37,8 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 }
 
 /**
- * Returns a function that restores hard links in a file list: each further entry with the same inode becomes a link to
- * the first. This also works when only some files are restored, because the snapshot stores the contents under every
+ * Returns a function that recreates hard links in a file list. If several entries share an inode, the later ones become
+ * links to the first. This also works for a partial restore, because the snapshot stores the contents under every file
  * name.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
@@ -46,8 +46,8 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   return (entry) => {
     const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
     if (inode === undefined) return entry
-    // Hard-link two names only if their contents match too, because the file may have been replaced while the backup
-    // was reading them.
+    // Treat two paths as hard links only if both inode and contents match. The file might have been replaced during the
+    // backup.
     const key = `${inode} ${type} ${sha256 ?? entry.link}`
     const first = firstNames.get(key)
     if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}
@@ -56,7 +56,9 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   }
 }
 
-/** Converts a snapshot's index file to a file list, in the same form as for a tar archive. */
+/**
+ * Converts the metadata index of a restic snapshot to a file list, in the same format as the listing of a tar archive.
+ */
 export async function* listIndex(chunks: Chunks): AsyncGenerator<FileEntry> {
   const linked = hardLinker()
   for await (const entry of readIndex(chunks)) {

@@ -13,7 +13,7 @@ import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const ZEROS = Buffer.alloc(2 ** 16)
-/** Limits the memory that the file attributes from a remote host can take. */
+/** Memory limit for the file attributes received from a remote host. */
 const MAX_METADATA_BYTES = 2 ** 28
 
 /**
@@ -93,7 +93,7 @@ export class Mirror {
     return fs.createReadStream(this.#index)
   }
 
-  /** Replaces the local index file with the one from a snapshot. Throws filesystem errors. */
+  /** Replaces the staging folder's file index with the index from a restic snapshot. Throws filesystem errors. */
   async replaceIndex(chunks: Chunks | Iterable<Uint8Array>): Promise<void> {
     await pipeline(chunks, fs.createWriteStream(this.#index, {mode: 0o600}))
     this.#checksum = await sha256Of(this.readIndex())
@@ -144,8 +144,9 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A file may be missing from the archive if it was deleted during the backup, but then tar prints a warning. A
-      // missing temporary database copy is always an error, because nothing deletes those.
+      // A file missing from the archive is acceptable if tar printed a warning, because the file might have been
+      // deleted during the backup. A missing temporary copy of a database is always an error, because nothing deletes
+      // those copies.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
@@ -157,9 +158,8 @@ export class Mirror {
    * its old version.
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
-    // If tar padded a file with zeros, the cause may be a read error, and the file would look unchanged to the next
-    // backup. So discard the change-detection data of the downloaded files, which makes the next backup download them
-    // again.
+    // If tar padded a file with zeros, it might have hit a read error. Make the next backup download all these files
+    // again, instead of skipping them as unchanged.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)

@@ -150,7 +150,10 @@ async function* assemble(entries: AsyncIterable<IndexEntry>, contents: Contents)
   yield ARCHIVE_END
 }
 
-/** Yields a file's data without its sparse holes, and compares it with the checksum from when the file was fetched. */
+/**
+ * Yields a file's data from a snapshot, skipping sparse holes. Verifies the data against the checksum recorded at
+ * backup time.
+ */
 async function* fileData(entry: IndexEntry, take: Take): Chunks {
   const hash = createHash('sha256')
   async function* hashed(length: number): Chunks {

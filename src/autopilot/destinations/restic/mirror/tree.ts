@@ -3,8 +3,9 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * A file in the staging folder has a revision number, stored in the fractional seconds of its modification time. This
- * is the number of possible revisions. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same time.
+ * The number of revision numbers available to a file in the staging folder. The revision is stored in the fractional
+ * seconds of the file's modification time. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same
+ * time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
@@ -27,8 +28,8 @@ interface OpenDirectory {
   /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
   /**
-   * The existing entries of this directory that have not appeared in the new file list yet. Those that never appear are
-   * deleted.
+   * The entries of this staging directory that have not been seen in the host's new file list yet. Entries that turn
+   * out not to be in the list are deleted.
    */
   readonly unclaimed: Set<ByteString>
   /** The directory's metadata from the backup's file index. Absent for parent directories of the backed-up paths. */
@@ -174,8 +175,8 @@ export class MirrorTree {
       try {
         fs.lchownSync(file, uid, gid)
       } catch {
-        // Ignore a failed chown: an unprivileged container has a limited range of IDs, and the index records the real
-        // owner.
+        // Ignore a failed chown, because an unprivileged container cannot use every user ID. The backup's index file
+        // still records the real owner.
       }
     }
 

@@ -24,8 +24,8 @@ const MAX_BATCH_FILES = 50_000
 /** The disk space that each file is assumed to need in addition to its contents. */
 const OVERHEAD_BYTES = 4096
 /**
- * If more files than this have changed, an extra snapshot may be taken after the upload, to keep the next backup small.
- * See `transfer` for details.
+ * If more files than this have changed, the backup can end with an extra restic snapshot, which keeps the next backup
+ * small. See the `transfer` function for details.
  */
 const MANY_FILES = 1000
 
@@ -118,9 +118,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // If many files changed, take one extra restic snapshot at the end. After the upload, each file in the staging
-    // folder is replaced with an empty placeholder, which changes its ctime. The extra snapshot records these changes
-    // now, so that they do not enlarge the next backup and its copies.
+    // If many files changed, take one extra restic snapshot at the end. Emptying the uploaded files in the staging
+    // folder changes their ctimes. Without the extra snapshot, those changes would enlarge the next backup and its
+    // copies.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -156,7 +156,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   return withCleanup(transferred, async () => meter?.end())
 }
 
-/** Wraps a set of files to back up, so that reading them reports progress as the total number of bytes read. */
+/** Wraps the files to back up, so that the progress meter counts the bytes read from them. */
 function withMeter(source: FileSet, meter: Meter): FileSet {
   let bytes = 0
   async function* count(chunks: Chunks): Chunks {
@@ -208,8 +208,8 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // restic may report an incomplete backup because a file's data is missing from the parent snapshot. In that case,
-    // restic has read the file from the staging folder instead, where it is only an empty placeholder.
+    // An incomplete backup can mean that restic did not find a file's data in the parent snapshot. restic then reads
+    // the file from the staging folder, which holds only an empty placeholder for it.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])

@@ -33,9 +33,9 @@ export function statusVariables(command: string | undefined): Readonly<Record<st
 }
 
 /**
- * Tracks the progress of a restic process. Returns a function to call with each output line, which returns true if the
- * line was a progress update. Returns undefined if the restic command prints no progress.
- * @param packBytes the usual size of a pack, because some commands count only packs
+ * Tracks the progress of a restic process. Returns a line handler, or undefined if the restic command prints no
+ * progress. The handler takes one output line, and returns true if that line is a progress update.
+ * @param packBytes the usual size of a restic pack file, because some commands report progress only in packs
  */
 export function followStatus(
   command: string | undefined,
@@ -85,7 +85,7 @@ export function sizesInStatus(
   packBytes: number,
 ): [bytes: number, totalBytes: number | undefined] | undefined {
   const status = line.startsWith(JSON_STATUS) ? parseJson(line, statusSchema) : undefined
-  // For a stream, restic does not know the total size.
+  // restic does not know the total size when it backs up from stdin.
   if (status !== undefined) return [status.bytes_done ?? 0, status.total_bytes || undefined]
   const packs = PACKS.exec(line)
   if (packs !== null) return [Number(packs[1]) * packBytes, Number(packs[2]) * packBytes]

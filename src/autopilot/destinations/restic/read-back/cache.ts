@@ -4,8 +4,8 @@ import {codeOf} from '../../shared-folder.js'
 import {isSelected, type Selection} from './slices.js'
 
 /**
- * A separate restic cache for checking a remote repository. It holds only downloaded files. restic's normal cache also
- * holds uploaded files, so a check that used it would not read the server's copies.
+ * A separate restic cache for checking a remote repository. It holds only files downloaded from the server. restic's
+ * normal cache also keeps the files that it uploads, which would hide damage on the server.
  */
 export class CheckCache {
   /**
@@ -25,8 +25,8 @@ export class CheckCache {
   }
 
   /**
-   * Removes the selected files from the cache, so that restic downloads them again. Disables the cache if they cannot
-   * be removed.
+   * Removes the selected repository files from restic's cache, so that restic downloads them again. Disables the cache
+   * if they cannot be removed.
    */
   evict(selection: Selection): void {
     if (this.folder === undefined || selection === 'none') return
@@ -34,8 +34,8 @@ export class CheckCache {
     try {
       for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {
         const [, kind, id] = /\/(data|index|snapshots)\/[\da-f]{2}\/([\da-f]{64})$/.exec(file) ?? []
-        // Remove index and snapshot files from the cache, so that every repository check downloads them again. A single
-        // damaged index on the server would block every restore on another machine.
+        // Remove index and snapshot files from restic's cache, so that every repository check reads them from the
+        // server. One damaged index file there would prevent all restores on machines that lack this cache.
         if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
           fs.rmSync(path.join(cache, file), {force: true})
       }

@@ -15,8 +15,8 @@ const PARALLEL_DOWNLOADS = 2
 /** The expected number of restic pack files that one upload leaves only partly filled. */
 const PARTIAL_PACKS = 4
 /**
- * The most packs to repair automatically, because `repair packs` keeps a local copy of each. With more damage, the user
- * should inspect the server.
+ * Maximum number of damaged pack files to repair automatically, because `restic repair packs` keeps a local copy of
+ * each. If more are damaged, the user should inspect the server.
  */
 const MAX_SALVAGED_PACKS = 20
 /**
@@ -81,8 +81,8 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
     const known = memory.damagedPacks ?? []
     const knownIds = new Set(known.map(({id}) => id))
     const added = unread.filter((id) => !knownIds.has(id))
-    // If most packs are new, read the whole repository in one process. That downloads at most twice as much as reading
-    // each new pack.
+    // If most of restic's pack files are new, verify the whole repository in one process. That downloads at most twice
+    // as much as verifying the new packs one by one.
     if (added.length > 0 && packs.length - added.length <= Math.max(0, added.length - PARTIAL_PACKS)) {
       yield* checkRemote(checked, 'all')
       memory.setReadPacks(packs)

@@ -29,7 +29,7 @@ export interface Slice {
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
-  /** The last day on which the budget for verifying data (`credit`) was increased, in days since 1970. */
+  /** The day on which the daily download budget for verifying backups was last topped up, in days since 1970. */
   day: z.int(),
   /** The index of the subset of the repository's data to verify next. */
   index: z.int(),

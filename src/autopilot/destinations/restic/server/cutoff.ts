@@ -51,8 +51,8 @@ export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSet
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // A remote repository does not reveal when a snapshot was uploaded, so use the snapshot's own date. This still
-      // shows two signs of forgery: unusually many snapshots on one day, and dates in the future.
+      // A remote repository does not reveal upload times, so fall back to the date stored in the snapshot. That date is
+      // enough to detect two signs of forgery: unusually many snapshots on one day, and dates in the future.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

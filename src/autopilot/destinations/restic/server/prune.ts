@@ -16,8 +16,8 @@ import {forgerySigns} from './signs.js'
 import {createUndoFolder, keepLinks, removeUndoFolder, restoreLinks, undoFolders} from './undo.js'
 
 /**
- * The arguments for checking all data. The check takes no lock, so that backups can continue during the hours that it
- * may run.
+ * The restic arguments for checking all data in a repository. The check can take hours, so it runs without a lock to
+ * let backups continue.
  */
 const CHECK = ['check', '--read-data', '--no-lock']
 
@@ -36,8 +36,8 @@ export interface PrunePlan {
   /** The evidence that an intruder has forged snapshots, if any. */
   readonly signs: readonly string[]
   /**
-   * Performs the prune. Fails with `check-failed` if the repository is damaged or has forged data, and with `locked` if
-   * it is in use. Nothing is deleted after a failure.
+   * Prunes the repository. Fails with `check-failed` if the repository is damaged or has forged data, and with `locked`
+   * if it is in use. A failed prune deletes nothing.
    */
   apply(onPhase: (text: string) => void): Async<{readonly freedBytes: number}>
 }
@@ -50,7 +50,8 @@ export interface PrunePlan {
 export function planPrune(context: PruneContext, rules: ArrivalRules): Async<PrunePlan> {
   const {clock, folder, password, programs} = context
   return safeTry(async function* () {
-    // Point restic to the oldest key. It tries only 20 keys, and an intruder can add any number.
+    // Tell restic to try the repository's oldest key first. restic gives up after 20 keys, and an intruder could have
+    // added more than that.
     const [oldestKey] = yield* listArrivals(folder, ['keys'])
     const restic = new Restic({
       login: {RESTIC_REPOSITORY: folder, RESTIC_PASSWORD: password, RESTIC_KEY_HINT: oldestKey?.name ?? ''},
@@ -117,8 +118,8 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // Create the undo folder first, and only then check whether another prune has one. That way, two prunes that start
-    // at the same time detect each other.
+    // Each prune creates an undo folder, which also acts as a lock. Create it before looking for those of other prunes,
+    // so that two prunes that start at the same time detect each other.
     const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -141,8 +142,8 @@ function undoInterrupted(folder: string, own: string): Result<void, Failure> {
 }
 
 /**
- * Fails unless the current user owns the repository. restic creates private files, which the server could not read if
- * another user owned them.
+ * Fails unless the current user owns the restic repository. If another user pruned it, restic would create files that
+ * the backup server cannot read.
  */
 function requireOwner(folder: string, created: string): Result<void, Failure> {
   const owners = inFolder('read', folder, () =>
@@ -158,17 +159,17 @@ function requireOwner(folder: string, created: string): Result<void, Failure> {
 }
 
 function checkFailure(failed: Failure, folder: string): Failure {
-  // restic reports a missing repository file like an unreachable server. So an `unreachable` failure also counts as
-  // damage here.
+  // restic's error for a missing repository file looks like its error for an unreachable server. This repository is
+  // local, so treat `unreachable` as damage.
   if (failed.kind !== 'task-failed' && failed.kind !== 'unreachable') return failed
   const message = `nothing was deleted, because ${folder} has damaged or forged data: ${failed.message}`
   return {kind: 'check-failed', message, hint: `For details, run: restic check --read-data. ${quarantineHint(folder)}`}
 }
 
 /**
- * Backdates the data and index files of a restic repository after a prune has verified them. A prune moves old data
- * into new files, and `repository quarantine` would otherwise mistake those for recent uploads. This is safe even if an
- * intruder uploaded a file, because its contents have been verified.
+ * Backdates the verified data and index files of a restic repository. A prune moves old data into new files, which
+ * `repository quarantine` would mistake for recent uploads. Backdating is safe even for a file from an intruder,
+ * because its contents have been verified.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

@@ -8,9 +8,9 @@ import {restoreLinks, undoFolders} from './undo.js'
 const NEEDED = ['snapshots', 'keys', 'index'] as const
 
 export interface Quarantine {
-  /** The files that were uploaded after the break-in. */
+  /** The files that were uploaded to the restic repository after an attacker gained access. */
   readonly late: readonly Arrival[]
-  /** The restic snapshots that are left in the repository after the quarantine, in upload order. */
+  /** The restic snapshots that stay in the repository once suspicious uploads are quarantined, in upload order. */
   readonly snapshots: readonly Arrival[]
   readonly fingerprint: string
 }
@@ -44,9 +44,9 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
 }
 
 /**
- * Returns a repository to its state at a time (ms since 1970), by moving all later files into a new folder inside it. Nothing is
- * deleted, and an interrupted call can be repeated. Fails with `refused`.
- * @returns `movedTo` is absent if there were no such files
+ * Rolls a restic repository back to the given time (ms since 1970). Files uploaded after that time are moved into a new
+ * folder inside the repository. Nothing is deleted, and an interrupted call can be repeated. Fails with `refused`.
+ * @returns `movedTo` is absent if no files had to be moved
  */
 export function quarantine(folder: string, time: number): Result<Quarantine & {readonly movedTo?: string}, Failure> {
   return safeTry(function* () {

@@ -18,13 +18,13 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the snapshots that retention no longer keeps. Uses upload times, because snapshot dates can be forged.
- * Snapshots made by other programs are never returned.
+ * Returns the snapshots that have expired under the retention rules. Uses upload times, because snapshot dates can be
+ * forged. Snapshots made by other programs are never returned.
  *
- * The retention rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each
- * point, a service keeps all snapshots from its last upload day before that point. This way, a flood of new uploads
- * cannot push out older snapshots. The points are counted back from the latest upload, so nothing expires if backups
- * stop.
+ * The rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each point, the
+ * last earlier day on which a service uploaded snapshots is found, and all its snapshots from that day are kept. This
+ * way, a flood of new uploads cannot push out older snapshots. The points are counted back from the latest upload, so
+ * nothing expires if backups stop.
  * @param now ms since 1970
  */
 export function expiredSnapshots(

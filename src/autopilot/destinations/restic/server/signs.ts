@@ -11,8 +11,8 @@ const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /**
- * Snapshots normally arrive in the order of their dates. The order is ignored for uploads within this interval, because
- * `restic copy` sends snapshots in any order.
+ * Snapshots are normally uploaded oldest first, but `restic copy` sends them in any order. So uploads that are this
+ * close together never count as out of order.
  */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
@@ -58,8 +58,9 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
 }
 
 /**
- * Describes the days on which suspiciously many snapshots were uploaded. One snapshot per service and day is not
- * counted. The repository's first day is skipped, because older backups may have been imported then.
+ * Describes the days on which suspiciously many snapshots were uploaded. Each service's first snapshot of a day is
+ * expected, and does not count. The repository's first day is skipped, because the user might have imported existing
+ * backups then.
  */
 function floods(sorted: readonly ArrivedSnapshot[]): string[] {
   const days = [...groupBy(sorted, ({arrivedAt}) => dayOf(arrivedAt)).values()]

@@ -29,8 +29,8 @@ export function undoFolders(folder: string): {readonly path: string; readonly ow
 }
 
 /**
- * Creates an empty folder for the hard links that allow a prune to be undone. Throws filesystem errors, like all
- * functions in this file.
+ * Creates an empty folder for hard links to a restic repository's files, so that a prune can be undone. Throws
+ * filesystem errors, like all functions in this module.
  */
 export function createUndoFolder(folder: string, owner: string): string {
   const undo = path.join(folder, `${PREFIX}${owner}`)
@@ -47,8 +47,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a prune by moving the deleted files from the undo folder back into the restic repository. If a file exists in
- * both places, the older version is kept, so that an intruder cannot replace files by planting a fake undo folder.
+ * Undoes a restic prune by moving the deleted files from the undo folder back into the repository. If the repository
+ * already has a file, the older version wins. This keeps an intruder from replacing files through a fake undo folder.
  * @param until files uploaded after this time are skipped, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

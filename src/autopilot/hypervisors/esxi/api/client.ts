@@ -73,8 +73,8 @@ export class Esxi {
   }
 
   /**
-   * Calls a method that starts a task, waits for the task, and returns its result. Fails like `call`, with `timeout`,
-   * or like `faultFailure` if the task fails.
+   * Calls an ESXi API method that starts a task, waits for the task, and returns its result. Fails with `timeout`, with
+   * the failures of `call`, or with those of `faultFailure` if the task fails.
    */
   task(call: SoapCall): Async<XmlNode | undefined> {
     return this.call(call)

@@ -25,7 +25,7 @@ export interface Hardware {
 
 const CONNECTION = /Ethernet|E1000|Vmxnet|PCNet|Passthrough|SerialPort|ParallelPort|^VirtualUSB$/
 
-/** Reads the hardware of a VM, or the hardware that a snapshot has frozen. Fails with `conflict` if the host does not report it. */
+/** Reads the virtual hardware of an ESXi VM or snapshot. Fails with `conflict` if the host does not report it. */
 export function readHardware(esxi: Esxi, ref: Ref): Async<Hardware> {
   return esxi.properties(ref, ['config.hardware.device', 'config.keyId']).andThen((values) => {
     const devices = values.get('config.hardware.device')?.all()

@@ -36,7 +36,10 @@ export function readFile(esxi: Esxi, file: DatastorePath, maxBytes: number): Asy
   })
 }
 
-/** Yields exactly `sizeBytes` of a file, and resumes a broken download where it ended. Throws `ThrownFailure`. */
+/**
+ * Downloads exactly `sizeBytes` bytes of a file from an ESXi datastore. Resumes the download if the connection breaks.
+ * Throws `ThrownFailure`.
+ */
 export async function* download(esxi: Esxi, file: DatastorePath, sizeBytes: number): Chunks {
   const {session, signal} = esxi
   let offset = 0

@@ -71,8 +71,8 @@ export class Session {
   authenticated<T>(signal: AbortSignal | undefined, work: (login: Login) => Async<T>): Async<T> {
     const first = this.#current(signal)
     return first.andThen(work).orElse((failed) => {
-      // Log in again if the shared login was cancelled by someone else, such as a health check that started it and then
-      // timed out.
+      // Concurrent operations share one ESXi login request. Log in again if another operation cancelled it, for example
+      // a health check that timed out.
       const isCutShort = failed.kind === 'interrupted' && signal?.aborted !== true
       if (!isCutShort && !isFault(failed, 'NotAuthenticated')) return err(failed)
       if (this.#login === first) this.#login = undefined

@@ -106,8 +106,8 @@ function componentOf({leftOut, slot}: VirtualDisk, {uuid}: Vm): Component {
 }
 
 /**
- * Checks that a powered-off VM was not started while its disks were downloaded without a snapshot. Even a brief start
- * is detected, because it changes the content IDs of the disks.
+ * Checks that a powered-off VM stayed off during a backup without a snapshot. Even a brief start is detected, because
+ * it changes the disks' content IDs.
  */
 function checkStayedOff(
   esxi: Esxi,
@@ -148,8 +148,8 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 
 /**
  * Starts the VM again if a backup has shut it down.
- * @param mayStillStop true if the VM may still be shutting down. If it is running, the restart is then left to the next
- * run.
+ * @param mayStillStop true if the shutdown might still be in progress. A VM that is still running is then left for the
+ * next run to start.
  */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)

@@ -17,8 +17,8 @@ const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
 const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
 
 /**
- * Returns the ID that is put in snapshot names to show which service and which homelab installation made them. Only one
- * backup runs at a time for each ID.
+ * Returns an owner ID for the names of ESXi snapshots. It identifies the service and the homelab installation. Only one
+ * backup runs at a time for each owner ID.
  */
 function ownerOf({autopilot, service}: Context): string {
   const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
@@ -31,8 +31,8 @@ export interface BackupSnapshot extends VmSnapshot {
 }
 
 /**
- * Takes the snapshot for a backup. If quiescing is configured but fails, takes a plain snapshot and returns a warning.
- * Fails like `createSnapshot`.
+ * Takes a VM snapshot for a backup. If quiescing the guest's filesystems is configured but fails, takes a
+ * crash-consistent snapshot and returns a warning. Fails like `createSnapshot`.
  */
 export function takeSnapshot(context: Context, vm: Vm, run: string): Async<BackupSnapshot> {
   const {esxi, settings} = context
@@ -49,13 +49,13 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
 }
 
 /**
- * Removes the backup snapshots of this service, and returns warnings. They are found by name, because the reply to the
- * request that created one may have been lost. Fails like `removeSnapshot`.
+ * Removes the ESXi snapshots that were taken to back up this service, and returns warnings. Snapshots are found by
+ * name, because their ID is unknown if the host's reply was lost. Fails like `removeSnapshot`.
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Also remove snapshots that this installation's finished runs left behind, whatever owner ID is in their names. The
-  // owner ID changes when a service is renamed, or when the autopilot moves to a new container.
+  // Also remove the leftover snapshots of any finished run in the state database, even if their names have a different
+  // owner ID. That ID changes when a service is renamed, or when the autopilot moves to a new container.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []

@@ -18,7 +18,7 @@ const MANIFEST = 'homelab-esxi.json'
 export const VMX_FILE = 'vm.vmx'
 export const NVRAM_FILE = 'vm.nvram'
 export const MAX_SMALL_FILE_BYTES = 2 ** 23
-/** ESXi supports 32 snapshots in a chain, and stops working at 255. */
+/** Limit for the length of a disk's snapshot chain. ESXi officially supports 32 snapshots, and stops working at 255. */
 export const MAX_LAYERS = 256
 
 const manifestSchema = z.object({

@@ -1,6 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
 
-/** The descriptor type and file name suffix for each type of VMDK data file (extent). */
+/**
+ * Maps each type of VMDK data file (extent) to its file name suffix and to the `createType` value in its descriptor.
+ */
 const LAYER_TYPES = {
   VMFS: {createType: 'vmfs', suffix: 'flat'},
   VMFSSPARSE: {createType: 'vmfsSparse', suffix: 'delta'},
@@ -67,8 +69,8 @@ export function descriptorName(slot: string, layer: number): string {
 }
 
 /**
- * Returns a copy of a disk descriptor that refers only to files in its own folder. Their names are derived from the
- * disk's slot, such as `scsi0:1`.
+ * Returns a copy of a VMDK descriptor that refers only to files in its own folder. The files are named after the disk's
+ * slot, such as `scsi0:1`.
  */
 export function withOwnNames(descriptor: Descriptor, slot: string, layer: number): Descriptor {
   return {

@@ -156,8 +156,8 @@ function asComplete(failed: Failure): RestoreFailure {
 }
 
 /**
- * Extends a restore's error message to say that an earlier attempt unregistered the original VM. The user has to
- * register that VM again, because the path of its `.vmx` file is no longer known.
+ * Adds a note to the error of a failed VM restore: an earlier attempt has unregistered the original VM. The user has to
+ * register it again by hand, because the autopilot no longer knows the path of its `.vmx` file.
  */
 function withoutOriginal(failed: Failure): RestoreFailure {
   const message = `${failed.message}. The original VM is no longer registered, but its files are unchanged`

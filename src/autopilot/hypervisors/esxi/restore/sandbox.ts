@@ -26,8 +26,8 @@ export function testRunOf(folder: string): string | undefined {
 }
 
 /**
- * Returns the sandbox that boots backups on the ESXi host, without NICs or host devices. A test VM is identified by its
- * folder, which exists before the VM does.
+ * Returns the restore test sandbox for an ESXi host. It boots backups as VMs without network cards or host devices.
+ * Each test VM is identified by its folder, because the folder is created before the VM.
  */
 export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' | 'restore'> {
   const {esxi, service} = context
@@ -105,8 +105,8 @@ function testGuest(context: Context, folder: string, expectsTools: boolean): Tes
 }
 
 /**
- * Checks that a test VM is isolated by asking the host for its devices, instead of trusting the filter that wrote the
- * `.vmx` file.
+ * Checks that the VM of a restore test is isolated. The device list comes from the ESXi host, in case filtering the
+ * `.vmx` file missed a device.
  */
 function checkIsolated(esxi: Esxi, vm: Vm, folder: string): Async<void> {
   return readHardware(esxi, vm.ref).andThen(({connections, disks}) => {

@@ -18,8 +18,8 @@ export interface Swap {
 }
 
 /**
- * Registers an uploaded VM in place of the original. If the host refuses a step, the original is registered again.
- * Fails like `Esxi.task`, with `isPartial` if the outcome is unknown.
+ * Replaces the original VM with an uploaded VM in the ESXi inventory. If the host refuses a step, the original is
+ * registered again. Fails like `Esxi.task`, with `isPartial` if the outcome is unknown.
  */
 export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string): Async<Vm> {
   const {original} = swap

@@ -13,7 +13,7 @@ export default class AutopilotLogs extends AutopilotCommand {
   static override summary = "Show the daemon's log."
   static override description = [
     'The log lists when the daemon started and stopped, the result of each job, config file changes, warnings and errors. Times are in UTC.',
-    'The daemon keeps the last 3 to 4 MiB of its log in the state folder, so this command also works after the daemon has stopped. For the steps of a single run, use `homelab autopilot runs`.',
+    'The daemon keeps the last 3 to 4 MiB of its log in the state folder, so this command also works after the daemon has stopped. For runs that you start on the command line, and for the steps of a single run, use `homelab autopilot runs`.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -140,7 +140,7 @@ export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
                   ) : (
                     <span title={step.summary}>Backup from {clock.dateAndAge(backupTime)}</span>
                   )}
-                  {[hint, restoreLocation(step), ...undoLines(step)].map(
+                  {[hint, ...restoreLocation(step), ...undoLines(step)].map(
                     (text) =>
                       typeof text === 'string' && (
                         <small>
@@ -158,11 +158,13 @@ export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
   )
 }
 
-/** Describes the guest or folder that a restore has created. */
-function restoreLocation({result = {}}: StepRow): string | undefined {
-  const {name, node, target, vmid} = result
-  if (typeof vmid === 'number') return `${String(name)} (${vmid}) on ${String(node)}`
-  return typeof target === 'string' && target !== '/' ? `The restored files are in ${target}` : undefined
+/** Returns the lines that describe the guest or folder that a restore has created. */
+function restoreLocation({result = {}}: StepRow): string[] {
+  const {name, node, summary, target, vmid} = result
+  if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
+  if (typeof target !== 'string' || target === '/') return []
+  // Restored files keep their full path below the target. The summary names the subfolder that contains them.
+  return typeof summary === 'string' ? summary.split('\n') : [`The restored files are in ${target}`]
 }
 
 /** Returns the lines that say where an in-place restore moved the previous files, and how to undo the restore. */

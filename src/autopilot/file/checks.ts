@@ -198,7 +198,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
     .filter((key) => key in service)
     .map((key) => ({
       path: [...at, key],
-      message: 'this key cannot be combined with the container key',
+      message: 'this setting cannot be combined with the container setting',
       remedy: 'keep only one of the two keys',
     }))
   if (fieldsOf(service['update'])['strategy'] === 'compose') {

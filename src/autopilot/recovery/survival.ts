@@ -94,7 +94,7 @@ export class Survival {
 
     const known = knownNames(placements)
     if (!known.includes(lost)) {
-      return fail('not-found', `no service or backup is known to be in "${lost}"`, {
+      return fail('not-found', `no known service or backup uses the location "${lost}"`, {
         hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
       })
     }

@@ -605,7 +605,7 @@ describe('autopilot', () => {
       exitCode,
       fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# backups stay on the same node/g)?.length,
     ]).to.deep.equal([0, 2])
-    expect(stderr).to.contain('backups of ci, playground stay on')
+    expect(stderr).to.contain('backups of ci, playground are stored on the same node')
   })
 
   it('init names the new config file in the command that it suggests', async () => {

@@ -181,7 +181,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const web = guestService('web', 'vm', {vmid: 103})
       lab.services = [web, scratch]
       const {message} = (await capture(web, [], 'guest-replaced'))._unsafeUnwrapErr()
-      expect(message).to.equal('VMID 103 of web belongs to another service, scratch')
+      expect(message).to.equal('VMID 103 of web is now used by another service, scratch')
       lab.services = [web, {...scratch, vmid: 104}]
       expect((await capture(web, [])).isOk()).to.equal(true)
     })

@@ -130,6 +130,19 @@ describe('findings in the dashboard', () => {
       .and.contain('/srv/&lt;b&gt; lost 12 of 20 files')
   })
 
+  it('a finding names the folder that its held backup was restored to, instead of repeating the next step', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    const restore = {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, target: '/home/ann/restored'}}
+    sinon
+      .stub(autopilot.state, 'lastStep')
+      .callThrough()
+      .withArgs('db', 'restore')
+      .returns(restore as never)
+    expect(await get('/'))
+      .to.contain('That backup was restored to /home/ann/restored')
+      .and.not.contain(NOTICE.nextStep)
+  })
+
   it('the next steps of a finding name a config file that is not at a default path', async () => {
     Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
     autopilot.catalog.saveFinding({...NOTICE, nextStep: 'For details: homelab autopilot estimate'})

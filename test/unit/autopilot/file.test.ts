@@ -257,7 +257,7 @@ services:
   it('rejects the settings of Compose projects for a container from docker run', async () => {
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
-      '1:50 services[0].project: this key cannot be combined with the container key (keep only one of the two keys)',
+      '1:50 services[0].project: this setting cannot be combined with the container setting (keep only one of the two keys)',
       '1:71 services[0].update.strategy: the compose strategy cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })

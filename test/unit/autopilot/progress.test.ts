@@ -136,6 +136,11 @@ describe('progress of transfers', () => {
     expect(lines.slice(8)).to.deep.equal(['  and 2 more'])
   })
 
+  it('a transfer of the recovery bundle is not shown under its internal name', () => {
+    const status = {...PHOTOS, bytes: 0, name: '_cluster@usb'}
+    expect(transferLines([status], 120)[0]).to.contain('recovery bundle@usb')
+  })
+
   it('reads the status lines of restic 0.14 and 0.18', () => {
     const cases = [
       ['{"message_type":"status","percent_done":0,"total_files":1,"total_bytes":300}', [0, 300]],

@@ -37,7 +37,7 @@ export function rootQuestion(environment: AppEnvironment): Question {
   return {
     ...typedAnswer,
     key: '--root',
-    ask: 'Folder to store file backups in, ideally on another disk:',
+    ask: 'Folder to store file backups in, e.g. /mnt/backups:',
     check: (text) => problemOf(checkWritable(localPath(text, environment))),
   }
 }

@@ -1,4 +1,5 @@
 import {printable, textWidth, truncateMiddle} from '../../../cli/output/text-width.js'
+import {CLUSTER_EXPORT} from '../../settings/target.js'
 import {transferText, type TransferStatus} from '../../settings/transfer.js'
 
 /**
@@ -16,11 +17,16 @@ const RESERVED_WIDTH = '    backing up  1023 MiB of ~1023 GiB, 11.5 MiB/s, 23h 5
 export function transferLines(transfers: readonly TransferStatus[], columns: number): string[] {
   const shown = transfers.slice(0, MAX_LINES)
   const names = shown.map(({name}) =>
-    truncateMiddle(printable(name), Math.max(MIN_NAME_WIDTH, columns - RESERVED_WIDTH)),
+    truncateMiddle(printable(displayName(name)), Math.max(MIN_NAME_WIDTH, columns - RESERVED_WIDTH)),
   )
   const width = Math.max(0, ...names.map((name) => textWidth(name)))
   const lines = shown.map((transfer, index) =>
     `  ${names[index]!.padEnd(width)}  ${transfer.action.padEnd(10)}  ${transferText(transfer)}`.trimEnd(),
   )
   return transfers.length > MAX_LINES ? [...lines, `  and ${transfers.length - MAX_LINES} more`] : lines
+}
+
+/** Replaces the internal service name of the recovery bundle, which means nothing to users without a cluster. */
+function displayName(name: string): string {
+  return name.split('@')[0] === CLUSTER_EXPORT ? name.replace(CLUSTER_EXPORT, 'recovery bundle') : name
 }

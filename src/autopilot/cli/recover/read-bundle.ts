@@ -155,7 +155,7 @@ function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
       'not-found',
       `no recovery bundle from before ${new Date(cutoff.time).toISOString()} found in ${address}`,
       {
-        hint: 'Check the address and the --before time. If you copied the repository, the copy must preserve the modification times of its files',
+        hint: 'Check the repository address and the --before time. --before uses the modification times of the repository files, so a copy of the repository must preserve them',
       },
     )
   }
@@ -181,6 +181,6 @@ async function requireTrust({trust}: RecoveryHost, address: string): Promise<Res
     'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
   if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
   return fail('refused', problem, {
-    hint: `${risk}. Use --kit FILE, and check its signing_key for typing errors. Without a recovery kit, run the command in a terminal to confirm`,
+    hint: `${risk}. Use --kit FILE, and if you retyped the kit, check its signing_key. Without a recovery kit, run the command in a terminal and accept the risk there`,
   })
 }

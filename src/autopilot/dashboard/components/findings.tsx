@@ -9,7 +9,6 @@ import {Ago, State, TextWithCommands} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
 
 const MAX_EXPANDED = 3
-const RESTORED = 'The files were restored from that backup. The next backup closes this finding if nothing is missing.'
 
 export interface OpenFinding {
   readonly finding: FindingStatus
@@ -73,13 +72,23 @@ export function Findings(props: FindingsProps) {
   )
 }
 
+/** Returns what is left to do after the held backup was restored to `target`, which is `/` for a restore in place. */
+function restoredText(target: string): string {
+  const done =
+    target === '/'
+      ? 'The files were restored from that backup.'
+      : `That backup was restored to ${target}. Move the lost files back, or restore it in place.`
+  return `${done} The next backup closes this finding if nothing is missing.`
+}
+
 function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: boolean}) {
   const {clock, finding, hasFiles, isOverview, isPrimary, isShared, service} = props
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
   const tone = severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
-  const isRestored = held !== undefined && held.id === service.restoredBackup
-  const advice = isRestored ? [RESTORED, ...nextSteps.slice(1)] : nextSteps
+  const restoredTo = held?.id === service.restored?.backup ? service.restored?.target : undefined
+  const isRestored = restoredTo === '/'
+  const advice = restoredTo === undefined ? nextSteps : [restoredText(restoredTo), ...nextSteps.slice(1)]
   // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
   const steps = canAct() ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name

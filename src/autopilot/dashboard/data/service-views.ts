@@ -40,10 +40,10 @@ export interface ServiceContext {
    */
   readonly held: ReadonlyMap<string, Backup>
   /**
-   * The ID of the backup from which all of the service's files were restored in place. Undefined if there was no such
-   * restore since the service's last backup.
+   * The last complete restore of the service's files: the ID of the backup, and the target folder (`/` for a restore in
+   * place). Undefined if there was none since the service's last backup.
    */
-  readonly restoredBackup: string | undefined
+  readonly restored: Pick<RestoredFiles, 'backup' | 'target'> | undefined
 }
 
 export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
@@ -82,18 +82,19 @@ export function serviceViews<Row extends ServiceRow>(
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
-      restoredBackup: hasHolds ? restoredBackup(autopilot, row.name) : undefined,
+      restored: hasHolds ? lastRestore(autopilot, row.name) : undefined,
     }
   })
 }
 
-function restoredBackup({state}: Autopilot, service: string): string | undefined {
+function lastRestore({state}: Autopilot, service: string): ServiceContext['restored'] {
   const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
   const {backup, path, target, undone} = result as Partial<RestoredFiles>
-  const isFullRestore = outcome === 'ok' && target === '/' && path === undefined && undone === undefined
+  if (backup === undefined || target === undefined) return undefined
+  const isFullRestore = outcome === 'ok' && path === undefined && undone === undefined
   const lastBackup = state.lastStep(service, 'backup')
   const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
-  return isFullRestore && !isBackedUp ? backup : undefined
+  return isFullRestore && !isBackedUp ? {backup, target} : undefined
 }
 
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {

@@ -113,7 +113,7 @@ async function checkNoNamesake(
   // Two services cannot conflict over a guest if one of them finds no guest at all, for example because the name is
   // ambiguous.
   if (found.isErr()) return ok()
-  return fail('conflict', `VMID ${service.vmid} of ${service.name} belongs to another service, ${guest.name}`, {
+  return fail('conflict', `VMID ${service.vmid} of ${service.name} is now used by another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',
   })
 }

@@ -32,8 +32,8 @@ export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medi
 }
 
 /**
- * How many older check results to keep for each stored backup. A few are enough, because a complete verification of the
- * backup makes them obsolete.
+ * How many check results to keep from before a backup's latest complete verification. A few are enough, because that
+ * verification supersedes them.
  */
 const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
@@ -45,8 +45,9 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  */
 export class Catalog {
   /**
-   * Buffers the scans (backup listings) whose result has not changed, so that they can be written to the database
-   * together. The key names the service and the destination. `recorded` is the JSON that the database holds now.
+   * Buffers the backup listings in which only the timestamps changed, so that they can be written to the database
+   * together. There is one entry per service and destination. Its `recorded` field is the JSON that the database holds
+   * now.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -99,8 +100,8 @@ export class Catalog {
   }
 
   /**
-   * Runs `work`, and batches its database writes of backup listings. Changed listings are saved immediately. Unchanged
-   * listings are saved together at the end.
+   * Runs `work` with fewer database writes. Backup listings in which only the timestamps changed are saved together at
+   * the end. All other listings are still saved immediately.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
@@ -155,8 +156,8 @@ export class Catalog {
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
-    // Also match backup records with an empty address or disk ID. Records from an older homelab version have neither
-    // until their destination is listed again.
+    // Also match backup records with an empty address or disk ID. Older homelab versions did not store these fields,
+    // and they stay empty until the destination is listed again.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
@@ -325,8 +326,8 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 }
 
 /**
- * Returns the index of the oldest check result to keep for a backup. All results are kept until the backup's checksum
- * has been verified, so that evidence of damage is not lost.
+ * Returns the index of the oldest check result to keep for a backup. No result is dropped until the backup's checksum
+ * has been verified, because until then an old result may be the only evidence of damage.
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0

@@ -71,8 +71,8 @@ export interface Destination {
 /** Tests, without harming any data, whether the credentials of a destination could delete or overwrite backups. */
 export interface DeletionProbe {
   /**
-   * Set if the destination's server logs each deletion attempt of the immutability test. The test is then not repeated
-   * needlessly, because an administrator may read that log.
+   * Set if the destination's server logs the immutability test's attempt to delete a backup. The test then runs less
+   * often, so that it does not clutter the server's log.
    */
   readonly isLogged?: true
   /**
@@ -86,8 +86,8 @@ export interface DeletionProbe {
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
 
 /**
- * Limits a recovery to the backups made before a break-in. Signatures cannot be trusted for this, because the intruder
- * has the signing key.
+ * Limits a recovery to the backups made before a break-in. A valid signature does not prove that a backup is that old,
+ * because the intruder has the signing key.
  */
 export interface Cutoff {
   /** Time of the break-in, in ms since 1970. */
@@ -103,27 +103,28 @@ export interface Cutoff {
    */
   readonly trusted: readonly string[]
   /**
-   * The guests listed in the recovery bundle. Their backups are matched by VMID only, because an intruder can edit the
-   * notes of a backup.
+   * The guests listed in the recovery bundle. After a break-in, backups are matched to these guests by VMID only. The
+   * guest name in a backup's notes is ignored, because the intruder could have edited it.
    */
   readonly guests?: readonly {readonly service: string; readonly vmid: number}[]
 }
 
 export interface ListOptions {
   /**
-   * Omits backups that were uploaded after a break-in. Works only if the destination records upload times separately
-   * from backup dates.
+   * If set, the listing omits backups that were uploaded after a break-in. An intruder can forge a backup's date, so
+   * this works only if the destination records upload times itself.
    */
   readonly cutoff?: Cutoff
   /**
-   * The backups that are already recorded for this service and destination. They are needed to recognize the backups of
-   * a deleted guest.
+   * The backups that are already recorded for this service and destination. If the service's guest was deleted, these
+   * records show under which storage and VMID to look for its backups.
    */
   readonly known: readonly Receipt[]
   /**
-   * Whether to also list backups of deleted guests with the same name, and backups on other storages. This can be slow.
-   * By default, they are listed only if the service has no backups of its own. The value `never` turns that default
-   * off.
+   * Whether to also list backups on other storages, and backups of deleted guests with the same name. This can be slow.
+   * - `true`: always list them
+   * - `false` (default): list them only if the service has no backups of its own
+   * - `never`: never list them
    */
   readonly withOthers?: boolean | 'never'
   /**
@@ -173,8 +174,8 @@ export interface Listing {
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination deletes old backups by itself, so that missing backups are normal. Drivers need to set this
-   * only when a backup is missing.
+   * Set if the destination deletes old backups by itself, so that missing backups are normal. A driver is allowed to
+   * omit this flag if no backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
@@ -187,8 +188,8 @@ export interface Listing {
 export interface Listed {
   readonly receipt: Receipt
   /**
-   * True if the backup's metadata was signed with this installation's key. For a guest backup, true if its VMID and
-   * identity match the guest.
+   * For a file backup, true if its metadata was signed with this installation's key. For a guest backup, true if its
+   * VMID and identity match the guest.
    */
   readonly isAuthentic: boolean
   /**

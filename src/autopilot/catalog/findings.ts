@@ -60,8 +60,8 @@ export function reconcile(
 }
 
 /**
- * Returns when the backups kept for a reported problem may be deleted again, in ms since 1970. That is never earlier
- * than a week after the reminder alert. Undefined if no backups are kept, or if they are kept indefinitely.
+ * Returns when the backups kept for a reported problem may be deleted, in ms since 1970. An alert reminds the user
+ * first, and at least a week must pass after it. Undefined if no backups are kept, or if they are kept indefinitely.
  */
 export function holdExpiry({holds = [], openedAt, remindedAt, severity}: Finding, now: number): number | undefined {
   if (severity === 'problem' || holds.length === 0) return undefined

@@ -169,8 +169,8 @@ function trimmedMean(values: readonly number[]): number | undefined {
 }
 
 /**
- * When estimating backup sizes, assume that a modified file of at least this size has changed only in part. The real
- * amount is unknown without an earlier backup.
+ * The size from which the storage forecast assumes that a modified file has changed only in part. An assumption is
+ * needed if there is no earlier backup to measure the change against.
  */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_SHARE_OF_LARGE_FILES = 0.1
@@ -197,8 +197,8 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Recently modified files contain both new and overwritten data. Subtract the repository's growth from their size
-    // to get the overwritten part.
+    // The size of recently modified files includes both added and overwritten data. The repository's growth equals the
+    // added data, so subtract it to get the overwritten data.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }

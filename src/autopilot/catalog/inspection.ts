@@ -18,8 +18,8 @@ export interface History extends FileHistory {
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * A time range of backups whose metadata has not been read yet, for example after the state database was lost. Their
-   * metadata records reported problems, which still have to be reloaded.
+   * A time range of backups whose metadata has not been read yet, for example after the state database was lost. The
+   * metadata lists the problems found in each backup, so those problems are not known yet.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }

@@ -106,8 +106,8 @@ export interface NativeBackup {
   /** The Proxmox volume ID of the backup. Absent if the backup has not been made yet. */
   readonly ref?: string
   /**
-   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning if this machine cannot read the
-   * backup. This function is absent if no checksum was recorded.
+   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning instead if this machine cannot
+   * read the backup. Backups without a recorded checksum have no `verify` function.
    */
   readonly verify?: () => Async<readonly string[]>
 }
@@ -145,8 +145,8 @@ export interface Snapshot {
 
 export interface SnapshotEntry extends TarEntry {
   /**
-   * An inode ID that all hard links to a file share. It is not unique: unrelated files can have the same value. Absent
-   * for files without hard links.
+   * An inode ID that all hard links to a file share. An equal ID does not prove a hard link, because unrelated files
+   * can have the same value. Absent for files without hard links.
    */
   readonly inode?: string | undefined
   /** Set if the file name is not valid UTF-8 and its raw bytes are not available. */
@@ -175,8 +175,8 @@ export function sinkFailure(error: unknown): Failure {
 }
 
 /**
- * Runs `cleanUp` after `work`, whether that succeeds or fails, and returns the result of `work`. Inside `safeTry`, a
- * failing `yield*` would skip a `finally` block.
+ * Runs `cleanUp` after `work` succeeds or fails, and returns the result of `work`. Use this instead of a `finally`
+ * block inside `safeTry`, where a failing `yield*` skips that block.
  */
 export function withCleanup<T>(work: Async<T>, cleanUp: () => PromiseLike<unknown>): Async<T> {
   return new ResultAsync(Promise.resolve(work).finally(cleanUp))

@@ -29,13 +29,13 @@ export interface Summary {
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
   /**
-   * The problems and notices that were unresolved when the backup was made. If the state database is lost, this list
-   * tells the autopilot which backups it must not delete.
+   * The problems and notices that were unresolved when the backup was made. A problem can protect earlier backups from
+   * deletion, and this list preserves that protection if the state database is lost.
    */
   readonly findings?: readonly Finding[]
   /**
-   * The older backups that this backup was compared with, to detect files that disappear gradually. They are protected
-   * from deletion.
+   * The older backups that this backup was compared with, to detect files that disappear gradually. The retention
+   * policy must not delete these older backups.
    */
   readonly baselines?: readonly Hold[]
 }
@@ -78,8 +78,8 @@ export interface Damage {
    */
   readonly isUncertain?: true
   /**
-   * Set if the backup was written with wrong contents, as opposed to damaged later. The destination's checksums cannot
-   * detect this, and incremental backups inherit the wrong contents.
+   * Set if the backup already had wrong contents when it was written. The destination's checksums match those wrong
+   * contents, so they cannot reveal the problem. Later incremental backups inherit it.
    */
   readonly isStoredWrong?: true
 }
@@ -133,8 +133,8 @@ export interface Replica {
 }
 
 /**
- * Identifies a backup that the retention policy must not delete. A destination that lacks this backup keeps the closest
- * earlier one instead.
+ * Identifies a backup that the retention policy must not delete. At a destination that has no copy of this backup, the
+ * closest earlier backup is protected instead.
  */
 export type Hold = Pick<Label, 'run' | 'time'>
 

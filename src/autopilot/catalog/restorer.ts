@@ -24,8 +24,9 @@ export interface Restorer {
    */
   readonly sandbox?: Sandbox
   /**
-   * True if the guest exists on its hypervisor. Not implemented for file services, or for Proxmox guests, which are
-   * looked up by VMID instead. A libvirt VM must also still have the disk files that are in `backup`.
+   * True if the guest exists on its hypervisor. A libvirt VM counts as existing only if it still has the disk files
+   * that `backup` contains. Not implemented for file services, or for Proxmox guests, which are looked up by VMID
+   * instead.
    */
   guestExists?(backup: Backup): Async<boolean>
 }
@@ -100,8 +101,8 @@ export interface BackupPart extends Subtree {
 export interface BackupData {
   readonly backup: Backup
   /**
-   * Opens the backup at its destination. A resumed restore may not need to call this. Damage found while reading is
-   * recorded automatically.
+   * Opens the backup at its destination, and records any damage found while reading it. A resumed restore may skip this
+   * call if it no longer needs the backup's data.
    */
   open(): Async<Payload>
 }
@@ -144,7 +145,7 @@ export interface OriginalState {
 export interface RestoreProgress {
   /**
    * The guest's state before the restore overwrote anything. If the restore is interrupted and a different one is
-   * started, the new restore inherits this value.
+   * started, the new restore inherits this value, because the guest may no longer be in its original state.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
@@ -199,8 +200,8 @@ export interface RestoreFailure extends ReadFailure {
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
   /**
-   * Identifies the cluster or host on which restore tests run. This avoids searching the same cluster or host twice for
-   * leftover test guests.
+   * An ID of the cluster or host on which restore tests run. The search for leftover test guests uses it to visit each
+   * cluster or host only once.
    */
   readonly scope: string
   /**

@@ -40,8 +40,9 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Returns the backups to keep at a destination when one specific backup must not be deleted. These are all copies of
- * that backup. If no copy is usable, the newest usable backup that precedes it is kept too.
+ * Returns the backups to keep at a destination when one specific backup must not be deleted. Normally, these are that
+ * backup's copies at the destination. If none of them is usable, the newest usable earlier backup is also kept as a
+ * substitute.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

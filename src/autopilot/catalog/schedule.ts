@@ -36,8 +36,8 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A backup copy has the date of the original backup. So measure its maximum age from when the original was scheduled,
-  // not from when the copy was scheduled.
+  // A backup copy keeps the date of the original backup, so it is already old when it is made. Measure its maximum age
+  // from when the original was scheduled, not from when the copy was scheduled.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
@@ -68,8 +68,8 @@ function secondLastDue(schedule: string, timeZone: string, now: number): number 
 }
 
 /**
- * Returns the most recent time at which a schedule was due, counting back from the time `due`. A `count` of 2 gives the
- * second most recent time, and so on. Times are in seconds since 1970. Returns -Infinity if there is no such time.
+ * Returns the last scheduled time at or before `due`, or -Infinity if there is none. A `count` of 2 gives the second to
+ * last, and so on. Times are in seconds since 1970.
  */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due

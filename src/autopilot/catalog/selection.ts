@@ -20,13 +20,13 @@ export interface Backup extends Receipt {
   /** Set if the backup's repository is damaged, but the backup itself might be intact. */
   readonly mayBeIntact?: true
   /**
-   * Set if the backup has no valid signature, and its state is `unknown` for that reason. A backup of another guest or
-   * storage can be `unknown` too.
+   * Set if the backup's state is `unknown` because it has no valid signature. Not set if the state is `unknown` because
+   * the backup belongs to another guest or storage.
    */
   readonly isUnsigned?: true
   /**
-   * Set if a backup is damaged and there is also no proof that the autopilot made it. The `state` field cannot hold
-   * both `damaged` and `unknown`.
+   * Set if a backup is damaged and there is also no proof that the autopilot made it. This needs its own flag, because
+   * `state` is then `damaged` and cannot also be `unknown`.
    */
   readonly isAlsoUnknown?: true
   /**
@@ -106,8 +106,8 @@ export function isTrusted(backup: Backup): boolean {
 }
 
 /**
- * True if there is no proof that the autopilot made this backup. This includes damaged backups, so that an attacker
- * cannot disguise a forged backup as a merely damaged one.
+ * True if there is no proof that the autopilot made this backup. The check also applies to damaged backups, so that an
+ * attacker cannot bypass it by damaging a forged backup.
  */
 export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true

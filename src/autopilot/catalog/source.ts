@@ -136,8 +136,8 @@ export interface Unrestorable {
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the guest can probably be restored anyway. Root access over SSH might work, and is needed only for a
-   * container's `lxc.*` options.
+   * Set if the lack of confirmed root access is only a minor problem. In that case, SSH as root might still work, and
+   * without it the restored container would lose only its `lxc.*` options.
    */
   readonly isMinor?: true
 }

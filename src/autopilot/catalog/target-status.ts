@@ -52,8 +52,8 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
       return {...facts, state: 'unknown', reason: `the newest copy ${UNSIGNED}`}
-    // Some destinations receive their copies from a sync job on the backup server. The autopilot cannot see that job,
-    // so until the first copy arrives, report `unknown` instead of `missing`.
+    // Some destinations receive their copies from a sync job on the backup server. The autopilot cannot see whether
+    // that job has run yet, so until the first copy arrives, report `unknown` instead of `missing`.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
     return {...facts, state: mayExist ? 'unknown' : 'missing', reason: scan?.failure?.message}
   }

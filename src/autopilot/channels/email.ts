@@ -51,8 +51,9 @@ export const email = channelKind({
     const content = await mail.build()
     let isTransmitted = false
     /**
-     * Yields the email body, and records that its transmission has begun. Nodemailer requests the body only after the
-     * SMTP server has accepted the sender and recipients.
+     * Yields the email body, and records that the email might be delivered from now on. Nodemailer calls for the body
+     * only after the SMTP server has accepted the sender and recipients, so an earlier failure means that nothing was
+     * sent.
      */
     function* readBody(): Generator<Buffer> {
       isTransmitted = true

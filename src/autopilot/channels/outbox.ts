@@ -244,7 +244,8 @@ export class Outbox {
 
   /**
    * Returns when the mute of a service or node expires, or undefined if it is not muted. A mute without an end time
-   * does not apply to problems such as a damaged backup, because a stopped service can stay muted forever.
+   * lasts until the service recovers, which might never happen. So it does not silence backup problems, such as a
+   * damaged backup.
    */
   private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
     const mutes = this.autopilot.state.messages.mutes()
@@ -253,8 +254,8 @@ export class Outbox {
   }
 
   /**
-   * Handles a resolved problem, and ends a mute that was to last until the service recovered. If the problem's alert
-   * was muted or postponed and never sent, no recovery notification is sent either.
+   * Handles a resolved problem. If the service was muted until its recovery, unmutes it. If the user never got the
+   * problem's alert because it was muted or postponed, drops the recovery notification too.
    */
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot

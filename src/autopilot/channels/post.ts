@@ -16,7 +16,7 @@ const BUSY: ReadonlySet<number> = new Set([429, 503])
 
 /**
  * Posts JSON to a URL, which may contain credentials. Redirects are not followed, because they could leak the
- * credentials to another server. Fails with `refused`, `outcome-unknown` or `unreachable`, like `sendRequest`.
+ * credentials to another server. Fails with `refused`, `outcome-unknown` or `unreachable`; see `sendRequest`.
  */
 export function post(
   url: string,

@@ -28,8 +28,8 @@ export const compose: CheckKind = {
 
 function problemsOf({containers, project}: Application): ContainerProblem[] {
   const own = containers.filter(({service}) => service !== undefined)
-  // Some containers are started and stopped by another container instead of by Compose. It is normal for them to be
-  // stopped, so check only those that are running or restarting.
+  // Containers without a Compose service are started and stopped by another container. It is normal for them to be
+  // stopped, so check them only if they are running or restarting.
   const siblings = containers.filter(
     ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
   )

@@ -109,8 +109,8 @@ export async function clusterMismatch(
 ): Promise<ClusterMismatch | undefined> {
   const current = await loadContext(environment, typed, () => {})
   if (current.isErr() || (context === undefined && login === undefined)) return undefined
-  // The saved connection that the config file names may no longer exist. For example, `simulator stop` deletes the
-  // simulator's.
+  // Ignore a failure to load the context (saved connection) that the config file names, because it may have been
+  // deleted. For example, `simulator stop` deletes the simulator's context.
   const urls =
     login?.endpoints.map((endpoint) => endpointUrl(endpoint)) ??
     (await loadContext(withoutEndpointOverrides(environment), context, () => {})).unwrapOr(undefined)?.endpoints
@@ -120,8 +120,8 @@ export async function clusterMismatch(
   const {endpoints, name} = current.value
   const isTrial = typed === undefined && isSimulator(environment, current.value)
   if (isOther(current.value)) {
-    // If the user has only switched to the simulator to try something, do not suggest changing a config file that uses
-    // a real cluster.
+    // The current context is the simulator, but the config file uses a real cluster. Do not report this mismatch,
+    // because the user is probably just trying something out.
     if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
       return undefined
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context

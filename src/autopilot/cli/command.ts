@@ -167,8 +167,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (record === undefined) return parsed
     const {forward} = await import('./remote/forward.js')
     const connect = async () => {
-      // Use the cluster connection that was recorded at deployment, so that the container stays reachable even if the
-      // config file is now invalid.
+      // Reach the autopilot's container through the cluster connection that was recorded at deployment. That works even
+      // if the config file is now invalid.
       const {context: name, file} = record
       const found = await (name === undefined
         ? this.clusterContext()
@@ -448,8 +448,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // The given name might be both the name of one service and the guest name of another. Prefer the first service,
-      // unless it has a guest name of its own by which the user can select it.
+      // The given name might be service A's name and also the name of service B's guest. Choose A if it has no separate
+      // guest name, because the user then has no other way to select it.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -519,8 +519,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // If the backup run has already ended, the interruption hit the copy run that follows it. In that case, suggest
-    // `resume` without the backup run's ID.
+    // After the backups, a separate run copies them to other destinations. If the backup run has ended, it was the copy
+    // run that was interrupted, so suggest `resume` without the backup run's ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)

@@ -13,8 +13,8 @@ import type {RunTexts, RunReport} from './command.js'
 export const DRILLS: RunTexts<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}
 
 /**
- * Runs the remaining steps of a drill, and prompts for the results of manual steps. A failed step is part of the
- * result. Fails only if the run cannot be resumed.
+ * Runs the remaining steps of a drill, and prompts for the results of manual steps. A failed step is reported in the
+ * result. The function itself fails only if the run cannot be resumed.
  */
 export async function runDrill(
   autopilot: Autopilot,

@@ -16,7 +16,7 @@ import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
  * True if a context (saved cluster connection) points to a simulator. SSH and health checks must then be simulated too.
  * Does not log in, because the autopilot must work while its cluster is down.
  * @param context undefined if there is none, for example after `simulator stop`
- * @param file the config file; the result is cached for it, and used while the simulator is stopped
+ * @param file the config file. The result is saved per config file, and reused while the simulator is stopped.
  */
 export async function isSimulated(
   context: ContextSettings | undefined,

@@ -174,8 +174,9 @@ export class DaemonRuns {
   }
 
   /**
-   * Records a run that a user has requested, unless an identical run is already active, as after a double click.
-   * @param same the ID of that identical run, if any
+   * Records a run that a user has requested. If an identical run is already active, as after a double click, returns
+   * that run instead.
+   * @param same the ID of the identical active run, if any
    */
   private ask(
     kind: keyof Runs,
@@ -346,8 +347,8 @@ function summary(results: RunResult<object>['results']): string {
 /**
  * True if a run should be resumed, because its process was killed or some of its steps could not run yet. False if the
  * user stopped the run.
- * @param isRestore true to also resume after a step with an unknown outcome, because an in-place restore must be
- * completed
+ * @param isRestore true for an in-place restore. A step with an unknown outcome then counts as unfinished, because the
+ * service might be only half restored.
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
   const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')

@@ -19,7 +19,7 @@ export class StateOutage {
   ) {}
 
   /**
-   * Tries to reopen the state database, and reports the outage. Does nothing while the database works, so it is cheap
+   * If the state database has failed, tries to reopen it and reports the outage. Otherwise does nothing, so it is cheap
    * to call regularly.
    */
   async check(): Promise<void> {

@@ -31,7 +31,7 @@ export function filesOf({engine, path}: Database): string[] {
 
 /**
  * Reads the sizes and change times of all database files in one call. Returns a function that looks up the result for
- * one database. Fails like `Shell.run`.
+ * one database. Passes on the failures of `Shell.run`.
  */
 export function readActivity(databases: readonly Database[], host: Shell): Async<(database: Database) => Activity> {
   const input = databases.flatMap((database) => filesOf(database).map((file) => `${file}\0`)).join('')

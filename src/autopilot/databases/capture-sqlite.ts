@@ -36,7 +36,7 @@ const HAS_HIDDEN_WAL = `[ ! -s "$1-wal" ] && [ "$(docker cp "$2-wal" - | tar -xO
 
 /**
  * Reports a problem for each SQLite database that a container mounts as a single file. Its WAL file then stays inside
- * the container, and is missing from the backup. Fails like `writableMounts`.
+ * the container, and is missing from the backup. Returns the failures of `writableMounts`.
  */
 export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Async<Outcome[]> {
   const isSqlite = ({database, problem}: Outcome): boolean => database.engine === 'sqlite' && problem === undefined
@@ -83,7 +83,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): A
 
 /**
  * Checks the integrity of an SQLite database that has not been written to for days. Such a database can be checked in
- * place, without making a copy. Fails like `Shell.run`.
+ * place, without making a copy. Returns the failures of `Shell.run`.
  */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
   return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
@@ -95,8 +95,8 @@ function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteChe
   return safeTry(async function* () {
     yield* copySqlite(file, work, shell)
     const journals = yield* shell.run(LIST_JOURNALS, {args: [work]})
-    // Skip the integrity check if the copy has a rollback journal. SQLite would apply the journal, and a crafted one
-    // can make it delete any file (the "super-journal").
+    // Skip the integrity check if the database copy has a rollback journal. SQLite would apply the journal on opening
+    // the copy, and a malicious journal can make SQLite delete any file by naming it as its "super-journal".
     if (journals.includes('-journal')) return ok(undefined)
     return checkSqlite(`${work}/copy`, {isQuick: true, mergesWal: journals !== ''}, shell)
   })

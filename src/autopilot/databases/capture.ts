@@ -37,8 +37,9 @@ export interface CaptureOptions {
 
 /**
  * Prepares each database for a backup with the best method that works. The first choice is the database's own dump or
- * copy tool. The second is to pause or stop it, if the service allows that. Otherwise it is read as plain files, and
- * `watchFiles` checks that they did not change meanwhile. A failure for one database does not fail the backup.
+ * copy tool. The second is to pause or stop the database, if the service allows that. As a last resort, its files are
+ * read while it runs, and `watchFiles` checks that they did not change meanwhile. A failure for one database does not
+ * fail the backup.
  */
 export function captureDatabases(
   databases: readonly Database[],
@@ -64,7 +65,7 @@ export function captureDatabases(
 
 /**
  * Records the file times and sizes of databases that are backed up as plain files. Returns a function to call after the
- * backup, which reports each database that changed meanwhile. Both fail like `Shell.run`.
+ * backup, which reports each database that changed meanwhile. Both functions return the failures of `Shell.run`.
  */
 export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage): Async<() => Async<Outcome[]>> {
   const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
@@ -116,8 +117,8 @@ function captureWithEngineTools(
   const {host} = stage
   return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
     withSession(database, dumper, {host, writers}, (session) =>
-      // Always report a problem if the database server is reachable but its dump fails. The database may be damaged,
-      // even if its files do not change during the backup.
+      // Always report a problem if the database server is reachable but its dump fails. A failed dump can mean that the
+      // database is damaged, so even a consistent copy of its files might be unusable.
       inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
         ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
       ),
@@ -126,8 +127,8 @@ function captureWithEngineTools(
 }
 
 /**
- * Decides how to back up a database server that does not accept a login. It may simply be stopped, in which case its
- * files are safe to read.
+ * Falls back to a plain file backup for a database server that does not accept a login. This alone is not reported as a
+ * problem if the path of its files is known: the server may simply be stopped, which makes them safe to read.
  */
 function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}

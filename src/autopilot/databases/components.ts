@@ -13,7 +13,8 @@ const MAX_SQLITE_COMPONENTS = 20
 /**
  * Describes each database as a component of the backup. A database server is listed separately from its directory, so
  * that a lost database is noticed even if the directory still exists.
- * @param isRequired true for an SQLite database that the user has named. Others may be deleted like any file.
+ * @param isRequired true for an SQLite database that the user has configured. An auto-detected one is allowed to
+ * disappear, like any ordinary file.
  */
 export function databaseComponents(
   outcomes: readonly Outcome[],

@@ -78,7 +78,7 @@ export function writableMounts(host: Shell): Async<Mount[]> {
 
 /**
  * Returns the running containers that can write to a host path, sorted so that the most specific mount comes first.
- * Fails like `Shell.run`.
+ * Returns the failures of `Shell.run`.
  */
 export function writersOf(path: string, host: Shell): Async<Writer[]> {
   return safeTry(async function* () {

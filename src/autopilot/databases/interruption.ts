@@ -49,10 +49,10 @@ export function interruptionOf(
 }
 
 /**
- * Pauses or stops programs while `work` runs. A single script on their host suspends them, and resumes them when its
- * stdin closes. They therefore also resume if the autopilot is killed or the connection breaks. In that case, the
- * result is a failure.
- * @param onNotResumed called if the programs may still be paused or stopped
+ * Pauses or stops programs while `work` runs. A script on their host suspends them, and resumes them when its stdin
+ * closes. That way, they resume even if the autopilot is killed or the connection breaks. Fails if they were resumed
+ * before `work` finished.
+ * @param onNotResumed called if the programs might still be paused or stopped
  */
 export function whileInterrupted<T>(
   {consistency, kind, targets}: Interruption,

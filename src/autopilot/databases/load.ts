@@ -24,8 +24,8 @@ const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exe
 chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
 const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
- * Shell script that gives the user `$1` (`UID:GID`) a name. A container may run with an ID that its image does not
- * know, but initdb needs a name.
+ * Shell script that adds the user `$1` (`UID:GID`) to /etc/passwd if it is missing. PostgreSQL's initdb needs a user
+ * name, but a container may run with a UID that its image does not list.
  */
 const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
 /**
@@ -69,8 +69,8 @@ export function imageFor(
 }
 
 /**
- * Creates a data directory from a dump, owned by the server's original user. The directory must be missing or empty.
- * Fails like `Dumper.load` and `Shell.run`.
+ * Creates a database's data directory from a dump. The directory must be missing or empty, and will belong to the user
+ * that the original database server ran as. Passes on the failures of `Dumper.load` and `Shell.run`.
  */
 export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<string> {
   return safeTry(async function* () {

@@ -15,8 +15,8 @@ import {needsConsistency, remedyFor} from './outcome.js'
 import type {Shell} from './shell.js'
 
 /**
- * Predicts the method (dump, copy, pause and so on) that a backup would use for each database. Logs in to servers, but
- * changes nothing. Fails like `Shell.run`.
+ * Predicts the method (dump, copy, pause and so on) that a backup would use for each database. Logs in to database
+ * servers, but changes nothing. Passes on the failures of `Shell.run`.
  */
 export function planDatabases(
   databases: readonly Database[],

@@ -168,8 +168,8 @@ function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: She
     for (const file of files) {
       const name = `SQLite in ${file.slice(root.length)}`
       if (!isInside(file)) return fail('check-failed', `${name} is missing`)
-      // Skip a database with a rollback journal. SQLite would apply the journal, and a crafted one can make it delete
-      // any file (the "super-journal").
+      // Do not check an SQLite database that has a rollback journal. Opening the database would apply the journal, and
+      // a malicious journal can make SQLite delete any file by naming it as its "super-journal".
       if (hasData(`${file}-journal`)) continue
       const mergesWal = hasData(`${file}-wal`)
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file

@@ -45,8 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Refuse to write if two configured destinations have the same address. Duplicate destinations are normally
-      // detected because they contain the same backups, but that does not work while they are empty.
+      // Refuse to write if two configured destinations have the same address. The usual check for duplicate
+      // destinations compares their backups, so it misses destinations that are still empty.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

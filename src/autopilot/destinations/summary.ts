@@ -56,8 +56,8 @@ const summarySchema = z.object({
  */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // Skip reported problems of an unknown kind, which a newer version of homelab may have written. Keep the others,
-  // because they protect backups from deletion.
+  // A backup's summary lists the problems found in it. Skip only entries of an unknown kind, which a newer homelab
+  // version might have written. The remaining entries are needed, because they protect earlier backups from deletion.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

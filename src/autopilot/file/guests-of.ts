@@ -9,8 +9,8 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {RawCommon, RawService} from './schema.js'
 
 /**
- * Splits the cluster's guests into those with their own entry in the config file (`listed`, by service name) and those
- * that are only covered by the setting `guests: all` (`unlisted`). The second group includes deleted guests.
+ * Splits the cluster's guests into two groups. `listed` has the guests with their own entry in the config file, by
+ * service name. `unlisted` has those that only the setting `guests: all` selects, including deleted ones.
  */
 export function guestServices(
   known: readonly KnownGuest[],

@@ -142,8 +142,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const isExported = listed.isExportEnabled && (listed.monitoring.cluster || hasFiles)
   const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
   const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
-  // If the config file selects all guests automatically, an unknown service name is only a warning. Otherwise, deleting
-  // a guest could make the config file invalid.
+  // With the setting `guests: all`, the list of services changes with the cluster. A reference to an unknown service is
+  // then only a warning, so that deleting a guest cannot make the config file invalid.
   const areAll = settings.guests === undefined
   const duplicateServices = duplicates(settings.services.map(({name}) => name))
   // The primary destination is named `backup`, so no copy destination may use that name.

@@ -60,8 +60,8 @@ function unwritable(file: string, error: unknown): Failure {
 }
 
 /**
- * Replaces the text of a config file, and returns the path of its backup. Fails with `conflict` if the file no longer has the
- * `expected` text, and otherwise like `changeConfig`.
+ * Replaces the text of a config file, and returns the path of a copy of the old version. Fails with `conflict` if the
+ * file no longer has the `expected` text. Also returns the failures of `changeConfig`.
  * @param expected undefined if the file must not exist
  * @param now ms since the epoch
  */

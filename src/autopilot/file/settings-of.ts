@@ -395,8 +395,8 @@ function restoreTestsOf({
 }
 
 /**
- * Converts the config file's `drills` section (recovery rehearsals) to settings. In a drill, `all` means every service
- * that has backups enabled. Other services must be listed by name.
+ * Converts the config file's `drills` section (recovery rehearsals) to settings. `restore: all` selects only the
+ * services that have backups enabled. A service without backups is included only if the drill names it.
  */
 function drillsOf(
   drills: RawCommon['drills'] = [],

@@ -64,8 +64,8 @@ export class AllGuests {
   }
 
   /**
-   * Sets the template flag on guests whose node is offline. The cluster omits the flag for these guests, so it is read
-   * from the state database.
+   * Sets the template flag on templates whose node is offline. The cluster omits the flag for these guests, so its last
+   * known value is read from the state database.
    */
   private withTemplates(guests: readonly Guest[]): readonly Guest[] {
     const {settings, state} = this.autopilot

@@ -27,8 +27,8 @@ import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
   /**
-   * Set by `--accept-changes`. Acknowledges the problems already reported for these services, and accepts empty folders
-   * in a first backup. All checks still run.
+   * Set by `--accept-changes`. Acknowledges the problems already reported for the selected services, and accepts empty
+   * folders in a first backup. The new backup is still checked for new problems.
    */
   readonly accept: boolean
   /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */
@@ -148,8 +148,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // If this run was killed and resumed, it might already have stored its backup. Reuse that backup if it is
-      // complete. Only a complete backup has a list of components in its metadata.
+      // If this run was killed and resumed, it might already have stored its backup. Reuse that backup if its metadata
+      // lists its components, which shows that the backup is complete.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
@@ -247,7 +247,8 @@ function makeBackup(
 
 /**
  * Refreshes the list of existing backups, so that the next backup is compared with the most recent one. If the primary
- * destination is empty, for example on a new disk, also lists the backups at the copy destinations. Errors are ignored.
+ * destination is empty, for example on a new disk, looks for earlier backups at the copy destinations. Errors are
+ * ignored.
  */
 async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch})

@@ -38,8 +38,8 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 }
 
 /**
- * True if the newest usable backup at a destination is verified and was recently seen there. For a disk that is
- * deliberately disconnected, the time limit is longer.
+ * True if the newest usable backup at a destination is verified and was recently seen there. A disk that is
+ * deliberately disconnected may go unseen for longer.
  */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
@@ -48,8 +48,8 @@ export function isRecentlyVerified({catalog, settings, timing}: Autopilot, targe
 }
 
 /**
- * Lists the backups of a service at one destination, newest first, including those made by other installations. Fails
- * like `scanTarget`.
+ * Lists the backups of a service at one destination, newest first, including those made by other installations. Returns
+ * the failures of `scanTarget`.
  */
 export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
   return scanTarget(autopilot, target, options).map(({foreign}) =>
@@ -119,7 +119,7 @@ export async function* copiesOf(
 }
 
 /**
- * Opens a backup for a restore or a copy. Any damage found while reading it is recorded. Fails like
+ * Opens a backup for a restore or a copy. Any damage found while reading it is recorded. Returns the failures of
  * `Drivers.destination` and `Destination.get`.
  */
 export function openBackup(
@@ -195,8 +195,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // On a new machine, the local catalog knows no backups at this copy destination. Contact it only if the primary
-  // destination might lack the newest backup.
+  // No backups are known at this copy destination, for example on a new machine. Contact it only if the best backup so
+  // far is itself a copy, or if the primary destination has a record of a newer one.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

@@ -111,7 +111,7 @@ export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
 
 /**
  * Stores a recovery bundle at one destination if needed, and prunes old ones. Fails with `locked` while another process
- * stores a bundle there, and like `ensureBundle`.
+ * stores a bundle there. Also returns the failures of `ensureBundle`.
  */
 export function refreshBundle(
   autopilot: Autopilot,
@@ -240,7 +240,7 @@ export function bundleNotes(autopilot: Autopilot): string[] {
 
 /**
  * Returns a warning for each destination whose recovery bundle is no longer being updated. Updates stop when the bundle
- * lists guests that are missing from the cluster.
+ * lists guests that are missing from the cluster, so that the information needed to recover them is kept.
  */
 export function keptBundleNotes({settings, state}: Autopilot): string[] {
   return bundleTargets(settings)
@@ -284,15 +284,15 @@ export function exportNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Reports a failed export of the cluster's configuration, but only if the last successful export is too old. Short
- * cluster outages already cause monitoring and backup alerts.
+ * Reports a failed export of the cluster's configuration, but only if the last successful export is too old. An earlier
+ * report would duplicate the monitoring and backup alerts that a cluster outage causes.
  */
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // The cluster's configuration is not exported while backed-up guests are missing from the cluster. A separate warning
-  // covers that case. Do not suggest a retry here, because a new export would replace the recovery bundle that still
-  // lists those guests.
+  // Do not report an export that was refused because backed-up guests are missing from the cluster. That case has its
+  // own warning. The alert below would suggest a new export, which would replace the recovery bundle that still lists
+  // those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

@@ -79,8 +79,8 @@ export function nameOf({destination, service}: Finding): string {
 }
 
 /**
- * Returns the key that identifies a finding's alert in the notification queue. It starts with `#`, so it cannot collide
- * with the alerts for failed backups, which use the service name.
+ * Returns the key that identifies the alert for a backup problem in the notification queue. Alerts for failed backups
+ * use the service name as their key, so this key starts with `#` to avoid a collision.
  */
 export function subjectOf({id}: Finding) {
   return {topic: 'backup', id: `#${id}`} as const

@@ -73,8 +73,8 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    // Do not alert about damaged or outdated backups of the cluster's configuration. They share their disks with the
-    // services' backups, so a failing disk already raises an alert.
+    // Do not alert about damaged or outdated backups of the cluster's configuration. They are on the same disks as the
+    // services' backups, whose alerts already reveal a failing disk.
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
@@ -208,8 +208,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // Replacing a backup disk with an empty one does not raise an "overdue backup" alert right away. But if that alert is
-  // already open, keep it open.
+  // Keep an open "overdue backup" alert open while the destination has no backups at all. Without this, replacing the
+  // backup disk with an empty one would resolve the alert, because an empty disk does not count as overdue at first.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
@@ -243,8 +243,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 
 /**
  * Returns the backup destinations that have the same device number, and so might share a disk. Skips those that already
- * have a shared-disk warning. The caller must rescan the destinations to confirm this, because a removed disk's device
- * number can be reused.
+ * have a shared-disk warning. The numbers come from earlier scans, and a removed disk's number can be reused, so the
+ * caller must rescan before reporting a shared disk.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))

@@ -87,8 +87,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Estimate the change between backups from their copies in restic repositories, because plain archives do not record
-  // it. Skip the first copy in each repository, in which all data was new.
+  // Plain archives do not record how much data changed between backups, so take that number from their copies in restic
+  // repositories. Skip the first copy in each repository, because all of its data counted as new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))

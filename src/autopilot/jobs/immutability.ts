@@ -40,8 +40,8 @@ interface Probes {
 /**
  * Tests whether the destinations configured as immutable really refuse deletions, and reports those that do not. Each
  * is normally tested once a day. Never fails.
- * @param isInteractive true to test again on the same day. If the server logs the tests, only an inconclusive test is
- * repeated.
+ * @param isInteractive true to test again on the same day. A server that logs each deletion attempt is retested only if
+ * it did not pass, to keep its log clean.
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -80,8 +80,8 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // A destination's immutability is tested once a day. Retry an inconclusive test sooner if an earlier test passed, so
-  // that the destination does not lose its immutable status.
+  // A destination's immutability is tested once a day, and a passed test is valid only for a limited time. So if a
+  // later test is inconclusive, retry it early, before the passed test expires.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -106,8 +106,8 @@ function review(autopilot: Autopilot): void {
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
-    // Do not alert if the only problem is an outdated immutability test. This happens when the destination is offline,
-    // and a separate alert covers that once its copies are overdue.
+    // Do not alert just because the last immutability test is too old. That means the destination is offline, which
+    // raises its own alert once backup copies to it are overdue.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
       .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])

@@ -147,8 +147,8 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Also try to read the file lists of damaged backups, because those lists are often intact. They are needed to detect
-  // that lost files have been restored, which closes the data loss alert.
+  // Also try to read the file lists of damaged backups, because those lists are often intact. A data loss alert can be
+  // closed only if such a list shows that the lost files are back.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue

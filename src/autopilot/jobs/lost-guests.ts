@@ -20,9 +20,9 @@ export function guestComponents({vmids}: BundleContent): Component[] {
 
 /**
  * Fails with `refused` if many guests in the previous recovery bundle are now missing from the cluster, as after a
- * disaster. Writing a new bundle would drop them, and a later recovery would silently skip them.
+ * disaster. A new bundle would omit those guests, so a later recovery would silently skip them.
  * @param isOwn true if this installation has stored a bundle at the destination before. If false, as after a partial
- * recovery, even one missing guest is refused.
+ * recovery, a single missing guest causes the failure.
  */
 export function checkNoLostGuests(
   previous: Receipt | undefined,

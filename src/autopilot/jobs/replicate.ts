@@ -176,8 +176,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
 
     return safeTry(async function* () {
-      // Build a new recovery bundle for each destination instead of copying one, because the bundle for an encrypted
-      // destination contains secrets.
+      // Build a new recovery bundle for each destination instead of copying one. The bundle for an encrypted
+      // destination contains secrets, which must not reach an unencrypted destination.
       const {isNew, receipt} = yield* service.name === CLUSTER_EXPORT
         ? ensureBundle(autopilot, target, {run})
         : copyNewest(autopilot, target, {batch, isResumed})
@@ -224,8 +224,8 @@ export function checkCopyable(
 }
 
 /**
- * Chooses the backup to copy: the newest usable one, preferring those that the autopilot itself checked. An unchecked
- * backup could have been planted on a Proxmox storage, and copying it would sign it as authentic.
+ * Chooses the newest usable backup to copy, but prefers backups that the autopilot itself checked. An attacker could
+ * have planted an unchecked backup on a Proxmox storage, and the autopilot would sign its copy as authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))

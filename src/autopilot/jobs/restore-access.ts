@@ -5,9 +5,9 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Reports a problem while the current credentials cannot restore a guest's newest backup. Never fails.
- * If the autopilot runs in its own container, its privileges are always checked. In other installations, they are
- * checked only if a backup has settings that only root is allowed to restore.
+ * Reports a problem if the current credentials are not allowed to restore a guest's newest backup, because it has
+ * settings that only root can restore. If the autopilot runs in its own container, also reports any other access that
+ * it lacks. Never fails.
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot

@@ -118,8 +118,8 @@ function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
 }
 
 /**
- * True if this installation made a backup and may therefore prune it. Another installation may back up the same guest
- * to the same storage.
+ * True if this installation made the backup and is therefore allowed to prune it. The check is needed because another
+ * installation might back up the same guest to the same storage.
  */
 export function isManaged({settings, state}: Autopilot, {computer, configFile, run}: Receipt): boolean {
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
@@ -225,8 +225,8 @@ function recordDeletedReplicas(
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
   const holds = catalog.holds(service.name)
   const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
-  // If a protected backup has disappeared, the storage's own retention cannot be the cause, because it never deletes
-  // protected backups.
+  // A backup that has disappeared might have been pruned by the storage's own retention policy. Collect the protected
+  // backups, for which that explanation is ruled out.
   const protectedIds = holds
     .flatMap((hold) => heldReplicas(replicas, hold))
     .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
@@ -270,8 +270,9 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // If the config file that a backup was made with no longer exists, assume that it was renamed to the current config
-  // file. Do not assume this if the current config file already had its own backups of the service.
+  // If a backup was made with a config file that no longer exists, assume that the user renamed that file to the
+  // current one. The exception is when the current file already has backups of the service, and none came from the old
+  // file.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
@@ -289,8 +290,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Ignore backups whose metadata does not list the reported problems, such as backups on a Proxmox storage. That list
-  // must still be imported from a copy of the backup at another destination.
+  // Some backups, such as those on a Proxmox storage, have no metadata about reported problems. Do not count them as
+  // already imported, so that the metadata is still read from a copy at another destination.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -313,8 +314,9 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Handles a backup that is discovered late, because its destination was offline when the state database was rebuilt. It
- * may hold the only copy of lost files, so it is kept from deletion until it has been compared with the next backup.
+ * Handles a backup that is discovered late, because its destination was offline when the state database was rebuilt.
+ * The backup has not been checked for files that newer backups lack. It is therefore kept from deletion until it has
+ * been compared with the next backup.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -31,8 +31,8 @@ export const INTERACTIVE_BYTES = 2e10
 /**
  * Lists the backups at the given destinations, verifies those that are due, and updates the reported problems. Failures
  * are recorded instead of returned.
- * @param budgetBytes the maximum number of bytes to read. If set, routine re-verification is left to the next backup or
- * the daemon.
+ * @param budgetBytes the maximum number of bytes to read. With a limit, only urgent cases are verified, such as new or
+ * modified backups.
  */
 export async function refreshTargets(
   autopilot: Autopilot,
@@ -146,8 +146,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // If the next verification is scheduled implausibly far ahead, run it now. This happens after a clock error, or
-    // after the `read_back` setting was raised.
+    // If the next verification is scheduled implausibly far ahead, run it now. Such a date can be left over from a
+    // wrong clock, or from an earlier, lower `read_back` setting.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -162,7 +162,7 @@ function rereadWithinBudget(
 
 /**
  * Verifies a stored backup and records the result. Returns a description of the damage, or undefined if there is none.
- * Fails like `Destination.verify`.
+ * Passes on the failures of `Destination.verify`.
  */
 export function readReplica(
   autopilot: Autopilot,

@@ -11,8 +11,8 @@ import {reportFindings} from './findings.js'
 const MAX_LISTED = 3
 
 /**
- * Reports each host that has data which no service backs up. When more such data appears, the host is reported again,
- * even if the user acknowledged the earlier notice. Backing up some of the data does not cause a new alert.
+ * Reports each host that has data which no service backs up. If more such data appears, the host is reported again,
+ * even if the user acknowledged the earlier notice. If the list only gets shorter, no new alert is sent.
  */
 export async function reviewUncovered(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
   const hosts = await autopilot.drivers.uncovered?.(services)

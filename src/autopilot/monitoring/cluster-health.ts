@@ -33,8 +33,8 @@ export class ClusterHealth extends Service {
   readonly #forecasts = new Map<string, Pick<GrowingStorage, 'daysLeft' | 'history'> & {readonly at: number}>()
 
   /**
-   * Reads the nodes, guests, storages and quorum of the cluster. Fails like any API request, such as with `unreachable`
-   * or `authentication`.
+   * Reads the nodes, guests, storages and quorum of the cluster. Passes on the failure of any API request, such as
+   * `unreachable` or `authentication`.
    * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
   read(minUsage = MIN_FORECAST_USAGE): ResultAsync<ClusterFacts, Failure> {
@@ -86,7 +86,7 @@ export class ClusterWatch {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Reads the cluster's state. Fails like `ClusterHealth.read`, and also if the time limit is exceeded.
+   * Reads the cluster's state. Fails if the time limit is exceeded. Also returns the failures of `ClusterHealth.read`.
    * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
   read(minUsage?: number): PromiseLike<Result<ClusterFacts, Failure>> {

@@ -84,7 +84,8 @@ const SAME_OUTAGE_MS = 5 * 60_000
 
 /**
  * Returns the offline nodes that probably host an unavailable storage, such as a backup server that runs in a VM.
- * Proxmox VE does not know where a network storage runs, so the only evidence is that node and storage failed together.
+ * Proxmox VE does not know where a network storage runs, so a node is suspected if it failed at about the same time as
+ * the storage.
  */
 function failedTogether(
   storage: Monitored,

@@ -31,8 +31,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Detect monitored items, such as nodes and storages, that were missing from the latest cluster query. Such an item
-    // has an older health result than the cluster API, whose result is updated by every query.
+    // Detect monitored items, such as nodes and storages, that were missing from the latest cluster query. Every query
+    // updates the health result of the cluster API, so an item with an older result was not in the latest one.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)

@@ -266,8 +266,8 @@ export class Monitor {
   }
 
   /**
-   * Checks that the backup folder responds and has enough free space for the next backups. Returns an empty list if the
-   * folder has never had a problem.
+   * Checks that the backup folder responds and has enough free space for the next backups. Returns a health check
+   * result only if the folder has a problem or has had one before.
    */
   private async folder(): Promise<Observation[]> {
     const {catalog, health, settings, timing} = this.autopilot
@@ -449,8 +449,8 @@ function guestState(
           : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
       }),
       ({message}) => {
-        // If the guest cannot be found by name, assume that it is on an offline node. A few minutes after a node fails,
-        // Proxmox VE stops listing the names of its guests.
+        // If the guest cannot be found by name but the cluster lists guests without names, assume that it is one of
+        // them. Proxmox VE stops listing the names of a node's guests a few minutes after the node fails.
         const nameless = guests
           .unwrapOr([])
           .filter((candidate) => guest.vmid === undefined && isNameUnknown(candidate) && candidate.type === type)

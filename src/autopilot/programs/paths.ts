@@ -3,8 +3,8 @@ import type {Failure} from '../../domain/failure.js'
 import type {Programs, RemoteHost} from './program.js'
 
 /**
- * Runs a shell script on a host, and returns its NUL-terminated output records (file names may contain line breaks).
- * The first argument is `$0`. Fails like `Programs.run`.
+ * Runs a shell script on a host, and splits its output at NUL characters. NUL is the separator because file names can
+ * contain line breaks. The first item of `args` becomes `$0`. Returns the failures of `Programs.run`.
  */
 export function query(
   script: string,

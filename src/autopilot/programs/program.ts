@@ -43,8 +43,8 @@ export interface Program {
   /** Working directory. Only for local programs. */
   readonly cwd?: string
   /**
-   * Time in ms after which a program that is stuck waiting for a server is stopped. Printing output does not count as
-   * progress. Only for local programs.
+   * Time in ms after which a local program that is stuck waiting for a server is stopped. A program counts as stuck
+   * even if it keeps printing status output.
    */
   readonly stallMs?: number
   /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
@@ -89,8 +89,9 @@ const SSH_FAILED = 255
  */
 export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
 /**
- * Matches the error that occurs if a node lacks the script that restricts the autopilot's SSH key. This happens if the
- * node was offline during `deploy`. It still gets the key, because all nodes share `authorized_keys`.
+ * Matches the error from a node that has the autopilot's SSH key, but lacks the script that restricts the key. This
+ * happens if the node was offline during `deploy`: Proxmox VE copies `authorized_keys` to all nodes, but not the
+ * script.
  */
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
@@ -240,8 +241,8 @@ export class Programs {
     const {isLimited, limitMs, signal} = this
     const [file, words] =
       host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
-    // Give local programs a unique environment variable, so that their descendants can be found and killed. Skip ssh,
-    // whose master connection other programs may share.
+    // Give a local program a unique environment variable. Its descendants inherit the variable, so they can be found
+    // and killed. Do not mark ssh, because killing its master connection would affect other programs.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
@@ -275,8 +276,8 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // A program counts as making progress if its own byte counters grow, or if the current backup or restore reports
-    // progress. The byte counters cover programs that run outside a backup or restore.
+    // A program times out only if it stops making progress. Progress is the bytes that the program itself moves, plus
+    // those reported by the current backup or restore, if there is one.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)

@@ -44,8 +44,8 @@ const current = new AsyncLocalStorage<Transfer>()
 export class Transfer {
   static #running = 0
   /**
-   * The transfer's active progress meters, oldest first. Each stage of the transfer has its own meter, so the same
-   * bytes can be counted more than once.
+   * The transfer's active progress meters, oldest first. Each stage, such as upload or verification, has its own meter,
+   * so several meters may count the same bytes.
    */
   readonly passes = new Set<OpenPass>()
   /** Total bytes that all stages of the transfer have processed. If this stops growing, the transfer has stalled. */

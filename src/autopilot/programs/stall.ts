@@ -61,8 +61,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // If restic has not retried a failing request for a long time, assume that it succeeded. A new failure of the
-      // same request then starts a new timeout.
+      // Only restic's failed attempts at a request are tracked. So if a request has not failed for a long time, assume
+      // that it succeeded, and restart its timeout at the next failure.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -115,8 +115,8 @@ interface Counted {
 }
 
 /**
- * Counts the bytes that a child process prints, because the Bun runtime does not count them. Stall detection needs this
- * number, so that it does not mistake status output for progress.
+ * Counts the bytes that a child process prints, because the Bun runtime does not. Stall detection subtracts them from
+ * the process's total I/O, so that status output does not count as progress.
  */
 export function countOutput(pipe: Counted & Readable): void {
   // Unlike `on`, `prependListener` does not switch the stream to flowing mode.

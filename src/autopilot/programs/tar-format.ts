@@ -305,8 +305,9 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
   // that are long or not ASCII.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Truncate the placeholder name that tar gives a sparse file to a fixed length. Without this, the length of a long
-  // name would vary with the number of digits in tar's process ID.
+  // Truncate the placeholder name that tar gives a sparse file to a fixed length. tar has already cut a long name to
+  // fit the header, so the amount that remains depends on the number of digits in tar's process ID, which is part of
+  // the name.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),

@@ -8,8 +8,8 @@ export interface Subtree {
   /** Absolute path of the file or folder to extract from the backup. */
   readonly path: string
   /**
-   * Hard links that point from the folder being extracted to a file outside it. The tar archive stores their data under
-   * the outside path. One link per file is enough.
+   * Hard links in the folder being extracted whose data the tar archive stores under a path outside that folder. That
+   * data is extracted under the link's path instead. If a file has several such links, only one needs to be listed.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }

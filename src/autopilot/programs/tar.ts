@@ -142,8 +142,8 @@ export function literalPattern(path: string): string {
 }
 
 /**
- * Returns the tar options for one exclude pattern. As in restic and shells, only `**` matches across folders. `.*` must
- * not match the `.` that starts every path.
+ * Returns the tar options for one exclude pattern. As in restic and shells, only `**` matches across folders. A leading
+ * `.*` is rewritten, because it would match the `.` in the `./` prefix of every path, and exclude everything.
  */
 function excluding(pattern: string): string[] {
   const isDeep = pattern.includes('**')

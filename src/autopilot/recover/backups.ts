@@ -87,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if a backup's VMID shows that it is not a backup of the service's guest. The service name in the backup's notes
- * proves nothing, because anyone who can make backups can set it.
+ * True if an unauthenticated backup on a Proxmox storage has a different VMID than the service's guest. The VMID is
+ * compared instead of the service name in the backup's notes, because anyone who can make backups can set the notes.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (

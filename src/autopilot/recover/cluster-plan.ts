@@ -34,9 +34,11 @@ export interface ClusterRequest {
 }
 
 /**
- * Plans how to restore the cluster's settings and guests. Changes nothing. Network storages can be checked only once
- * they exist, so plan again after applying the settings in the plan's `before` list.
- * Fails with `usage` for a wrong `--map`, with `check-failed` for a malformed export, and like `readTarget`.
+ * Plans how to restore the cluster's settings and guests. Changes nothing.
+ * The plan's `before` list has the settings to apply first, such as network storages. Plan again after applying them,
+ * because a storage can be checked only once it exists.
+ * Fails with `usage` for a wrong `--map`, and with `check-failed` for a malformed export. Also returns the failures of
+ * `readTarget`.
  */
 export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<ClusterPlan, Failure> {
   const {ssh} = request

@@ -23,7 +23,8 @@ interface Wanted {
 
 /**
  * Plans the recovery of the cluster and of the guests among these services. Guests that cannot be restored through the
- * API or over SSH are marked as blocked. Fails like `planCluster`, or if the cluster cannot be reached.
+ * API or over SSH are marked as blocked. Fails if the cluster cannot be reached. Also returns the failures of
+ * `planCluster`.
  */
 export function planWithGuests(
   autopilot: Autopilot,

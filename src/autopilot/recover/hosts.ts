@@ -65,8 +65,8 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // A folder to restore might contain data that this recovery has already restored for another service. Only the
-  // folder's other contents count as a conflict.
+  // A folder to restore might contain data that this recovery has already restored for another service. That data is
+  // expected, so only other files in the folder block the restore.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))

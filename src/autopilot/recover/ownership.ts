@@ -44,9 +44,10 @@ export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: num
 }
 
 /**
- * Returns the restored guest in which a service runs, if there is one. The result also says whether the recovery is
- * allowed to overwrite the service's files in that guest. It is allowed for an hour after the guest became usable, or
- * until a recovery ends with nothing left to retry for the service.
+ * Returns the restored guest in which a service runs, if any, and whether the recovery is allowed to overwrite the
+ * service's files there. Overwriting is allowed for an hour after the guest became usable, because the files are
+ * probably still unchanged. It stops being allowed as soon as a recovery finishes with nothing to retry for the
+ * service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,
@@ -70,8 +71,8 @@ export function recoveredHost(
 }
 
 /**
- * Records the time at which a restored guest is first started, because its data cannot change before then. The guest
- * might stay stopped for hours while other guests are restored.
+ * Records when a restored guest is first started. A recovery may overwrite the guest's data only for a limited time,
+ * which counts from this start. The guest might stay stopped for hours before that, while other guests are restored.
  */
 export async function recordFirstStart(
   {state, timing}: Autopilot,

@@ -45,7 +45,7 @@ interface Candidate {
 
 /**
  * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but reads no backup and changes
- * nothing. Fails with `not-found` if `--only` names an unknown service, and like `planWithGuests`.
+ * nothing. Fails with `not-found` if `--only` names an unknown service. Also returns the failures of `planWithGuests`.
  */
 export function planRecovery(planning: Planning): Async<RecoveryPlan> {
   const {autopilot, bundle, request} = planning

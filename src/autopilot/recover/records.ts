@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * Returns false if an earlier recovery of the service used a different break-in time (`--before`). That recovery might
- * have restored a backup forged by the intruder.
+ * Returns false if an earlier recovery of the service used a different break-in time (`--before`). Its result cannot be
+ * reused, because it might have restored a backup that the intruder forged.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)

@@ -72,9 +72,9 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if restoring a service would overwrite existing data on its host. Data written by this recovery
- * does not count. If the service needs no restore, returns the result to report. This happens, for example, if its
- * guest was restored with newer files.
+ * Fails with `refused` if restoring a service would overwrite data on its host, other than data written by this
+ * recovery. Returns undefined if the restore can proceed. Returns a finished result if no restore is needed, for
+ * example because the service's guest was restored with newer files.
  * @param hasBegun true if the existing data might come from an earlier attempt at this restore
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
@@ -186,8 +186,8 @@ async function restoreFrom(
   const manual: Note[] = [...replanned, ...messages.map((message) => ({subject: name, message}))]
   if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
-  // Report the time of the backup that was actually restored. An earlier recovery may have used an older backup than
-  // the one in this plan.
+  // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now
+  // planned. Report the time of the backup that was actually restored.
   const isSameBackup = planned.restoreRun === undefined || time === undefined
   return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
 }

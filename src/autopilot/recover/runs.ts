@@ -110,8 +110,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
 }
 
 /**
- * After a recovery, blocks backup copies to folders whose disks are not mounted yet. The copies would otherwise fill
- * the system disk. The primary destination is never blocked, so that backups continue.
+ * After a recovery, blocks backup copies to folders whose disks are not mounted yet, because the copies would fill the
+ * system disk. Never blocks the primary destination, so that new backups are still made.
  */
 async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   const notes: Note[] = []
@@ -168,8 +168,8 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
 
     const unadded = yield* addStorages(yield* await autopilot.cluster(), bundle, proposed)
     const applied = yield* apply((yield* replan()).before)
-    // Redo the restore plan for the guests. The storages have just been restored, so their availability and contents
-    // can now be checked.
+    // Plan the restore of the guests again. The cluster's storages have just been restored, so the new plan can check
+    // which storages are available and what they contain.
     const {guests, manual, mapping} = yield* replan()
     return ok<StepResult>({...applied, guests, mapping, manual: [...unadded, ...applied.manual, ...manual]})
   })

@@ -50,8 +50,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if a service depends on another one that was not restored. If the service started and found that
- * data missing, it might delete its own references to it.
+ * Fails with `refused` if a service depends on another one that was not restored. Starting the service would be unsafe:
+ * it might treat the dependency's data as deleted, and remove its own records of that data.
  */
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
@@ -68,8 +68,8 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
 }
 
 /**
- * True if a restored non-Proxmox guest should be started, which is the case if it has health checks. The recovery
- * bundle does not record whether such a guest was running before the disaster.
+ * True if a restored non-Proxmox guest should be started. The recovery bundle does not record whether the guest was
+ * running before the disaster, so it is assumed to have been running if it has health checks.
  */
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
@@ -77,8 +77,8 @@ function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
 }
 
 /**
- * True if the recovery left a guest unchanged because it already existed. The recovery plan does not show this if the
- * guest's host was offline during planning, so the result of the restore step is checked too.
+ * True if the recovery left a guest unchanged because it already existed. Checks both the recovery plan and the result
+ * of the restore step, because planning cannot see a guest whose host is offline.
  */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
   return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true

@@ -64,8 +64,8 @@ function newNodes(settings: Settings | undefined, mapping: readonly NameMapping[
 }
 
 /**
- * Returns the options that a storage had in the old cluster. They must be set when the storage is recreated, because a
- * recovery never changes an existing storage.
+ * Returns the options that a storage had in the old cluster. They must be set at the moment the storage is recreated,
+ * because later recovery steps never change a storage that already exists.
  */
 function exportedOptions(settings: Settings = {}): Record<string, string> {
   const usable = Object.entries(settings).filter(([key, value]) => !UNPORTABLE.has(key) && !isMasked(value))

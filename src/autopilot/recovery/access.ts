@@ -30,8 +30,8 @@ export interface Access extends Variables {
 }
 
 /**
- * Returns the address and credentials of a destination. An auto-generated password is left out, because it is stored
- * with the repository. Fails if a secret cannot be read.
+ * Returns the address and credentials of a destination. An auto-generated restic password is left out, because it is
+ * stored next to the repository anyway. Fails if a secret cannot be read.
  */
 export function accessTo(autopilot: Autopilot, destination: DestinationSettings): Async<Access> {
   return safeTry(async function* () {

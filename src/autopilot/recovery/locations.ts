@@ -96,8 +96,8 @@ export class Locations {
   }
 
   /**
-   * Returns the physical location of a copy destination, from its `place` setting or else from its address. The
-   * location also includes the filesystem on which the copies were last seen. For example, copies meant for an
+   * Returns the physical location of a copy destination, as set in the config file or else derived from its address.
+   * The result also takes into account the filesystem on which the copies were last seen, because copies meant for an
    * unmounted USB disk can end up on the system disk.
    * @param implied the location derived from the destination's address
    */
@@ -143,8 +143,8 @@ export class Locations {
   }
 
   /**
-   * If a machine is itself a guest, such as a virtual NAS, records that it depends on its node and storages. Losing any
-   * of them means losing the machine.
+   * Adds a guest's node and storages to the dependencies of a machine that is itself a guest, such as a virtual NAS. If
+   * the node or a storage is lost, the machine is lost too.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster

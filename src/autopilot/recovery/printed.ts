@@ -6,8 +6,8 @@ import {destinationsOf, isEncrypted} from '../settings/target.js'
 import {accessTo, smallText} from './access.js'
 
 /**
- * The database key for the list of printed recovery kits. Earlier versions stored a digest of the passwords under this
- * key.
+ * The database key for the list of printed recovery kits. The stored value might not be a list, because earlier homelab
+ * versions stored a password digest under the same key.
  */
 const PRINTED = 'recovery kit'
 
@@ -67,8 +67,8 @@ export function sectionDigest(section: unknown): string {
 }
 
 /**
- * Returns the names of the encrypted destinations that no printed recovery kit can unlock. Unlocking one destination is
- * enough, because it stores the passwords of all others.
+ * Returns the names of the encrypted destinations that no printed recovery kit can unlock. The list is empty if a kit
+ * unlocks at least one of them, because each stores the passwords of all the others.
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))

@@ -137,8 +137,9 @@ export class Survival {
   }
 
   /**
-   * Returns the planned backup location of a service that has no backups yet. Returns an empty list if backup copies
-   * are configured, because there will then be several locations.
+   * Returns the planned backup location of a service that has no backups yet, to check it for a single point of
+   * failure. Returns an empty list if backup copies are configured, because the backups will then be in several
+   * locations.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings

@@ -46,8 +46,9 @@ export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolde
 }
 
 /**
- * Returns the Docker container definitions stored in a backup. If the backup predates this feature, inspects the live
- * containers instead, because the backup's Compose files are not trusted. If neither works, returns the reason as text.
+ * Returns the Docker container definitions that were recorded in a backup. Older backups have none, so the live
+ * containers are inspected instead. Compose files inside the backup are never used, because they are untrusted. If no
+ * definitions are available, returns the reason as text.
  */
 function applicationOf({autopilot: {programs}, service}: RunningTest, root: string): Async<ApplicationRecord | string> {
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {

@@ -109,8 +109,8 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
 }
 
 /**
- * True if the previous restore test found no failed systemd units. This shows whether failed units in the test guest
- * are new, when the original guest cannot be inspected for comparison.
+ * True if the previous restore test found no failed systemd units. Any unit that fails in the current test is then a
+ * new failure. Used when the original guest cannot be inspected for comparison.
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}

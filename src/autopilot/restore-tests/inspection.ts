@@ -30,9 +30,9 @@ const MUST_BE_EMPTY = [
 const PRIVATE_IPC: readonly unknown[] = ['', 'none', 'private', 'shareable']
 
 /**
- * Checks that the containers of a restore test are isolated from this machine. Returns a description of the first gap,
- * or undefined if there is none. It inspects the created containers, so it does not depend on how Compose interprets
- * its file.
+ * Checks that the containers of a restore test are isolated from this machine. Returns a description of the first
+ * isolation problem, or undefined if there is none. Inspects the created containers instead of the Compose file,
+ * because Compose might interpret that file in unexpected ways.
  * @param sources the paths that may be mounted
  */
 export function isolationBreach(

@@ -94,8 +94,8 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // All containers of a restore test share one container's network namespace. That container must keep running, so it
-  // cannot be a one-off job. One-off jobs that must finish before it starts get no network.
+  // In a restore test, one container provides the network namespace that the others share. It must keep running, so it
+  // cannot be a one-off job. Jobs that it depends on run before the namespace exists, so they get no network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
@@ -113,8 +113,8 @@ export function isolatedProject(project: string, services: readonly TestService[
       service === owner || needs(owner).includes(service)
         ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
         : {
-            // Set the network mode to `container:NAME`. With `service:NAME`, Compose v1 would connect to the default
-            // network if the named service has not started yet.
+            // Join the shared network with `container:NAME` instead of `service:NAME`. With the latter, Compose v1
+            // falls back to the default network if the named service has not started yet.
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }

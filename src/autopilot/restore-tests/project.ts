@@ -110,8 +110,8 @@ export function tryProject(
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
       return result.map((passed) => ({passed}))
-    // A restore test denies containers extra Linux capabilities. If a container requested one, that might be why the
-    // test failed, so do not blame the backup.
+    // A restore test runs containers without the extra Linux capabilities that they request. A missing capability might
+    // have caused this failure, so do not blame the backup.
     const withheld = extraCapabilities(deprived).join(', ')
     return ok({
       notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld} (Linux capabilities)`,

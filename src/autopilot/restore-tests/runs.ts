@@ -99,8 +99,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // The number of recorded restore tests determines which backup is tested. A real test counts itself, so the preview
-    // adds one to choose the same backup.
+    // Which backup is tested depends on the number of recorded restore tests. A real test is recorded before it chooses
+    // a backup, so the preview adds one to make the same choice.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }

@@ -81,8 +81,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // A new scheduled run cancels the pending retries of earlier runs. A step that was postponed because its service
-      // was locked has not been reported yet, so send its alert now.
+      // A new scheduled run cancels the pending retries of earlier runs. If a cancelled retry was waiting for a locked
+      // service, the user has not been told about the delay yet, so send that alert now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))

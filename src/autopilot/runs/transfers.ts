@@ -11,8 +11,8 @@ import {isAlive} from '../state/holder.js'
 
 const SAMPLE_MS = 1000
 /**
- * Number of samples over which the transfer rate is averaged. restic reports copy progress in 16 MiB steps, which may
- * be minutes apart.
+ * Number of progress samples, one per second, over which the transfer rate is averaged. The window is this long because
+ * restic reports copy progress in 16 MiB steps, which can be minutes apart.
  */
 const RATE_SAMPLES = 300
 /** Only every fifth progress sample is written to disk for other processes, so short transfers write nothing. */

@@ -11,8 +11,8 @@ import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest
 const MAX_TASKS = 1000
 
 /**
- * Filters out the temporary guests of restore tests, including those of other homelab installations. If in doubt, keeps
- * the guest, because any Proxmox user could give a real guest the tags and name of a test guest.
+ * Filters out the temporary guests of restore tests, including those of other homelab installations. If in doubt,
+ * treats a guest as real, because any Proxmox user could give a real guest the tags and name of a test guest.
  * @param vmids the range that this installation reserves for test guests
  * @param backedUp guests that already have backups, which are never treated as test guests
  */
@@ -33,8 +33,9 @@ export async function withoutTestGuests(
     if (read.isErr()) return isReserved && known.length === 0 && (isTagged || guest.status === 'unknown')
     const config = read.value
     if (known.some(({identity}) => !identity || identity === identityOf(type, config))) return false
-    // Also skip a diskless guest that is being created, or whose VMID is reserved for restore tests. Proxmox adds a
-    // restored guest's tags and disks last, so there is nothing to back up yet.
+    // Treat a guest without disks as a test guest if it is being created or has a VMID reserved for restore tests. Its
+    // tags cannot be checked, because Proxmox adds tags and disks at the end of a restore. Without disks, there is
+    // nothing to back up anyway.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     return isTagged && !isOnline(config) && (isReserved || (await wasRestored(pve, guest)))
@@ -47,7 +48,7 @@ export async function withoutTestGuests(
 
 /**
  * True if the node's task history shows a restore to this VMID, which confirms that the guest came from a restore test.
- * The test tag alone is weak evidence, because tagging needs far fewer privileges than restoring.
+ * The tag that marks test guests is not enough, because a user with few privileges could add it to a real guest.
  */
 async function wasRestored(pve: Pve, {node, type, vmid}: Guest): Promise<boolean> {
   const query = {nodes: [node], guest: String(vmid), type: RESTORE_TASKS[type], states: [], limit: MAX_TASKS}

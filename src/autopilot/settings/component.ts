@@ -47,8 +47,8 @@ export interface Component {
 }
 
 /**
- * Tracks how regularly the user's pre-backup hook rewrites a dump file. If the hook usually rewrites it, an unchanged
- * dump is reported as a problem. `writes` and `streak` stop counting at 2.
+ * Tracks how regularly the user's pre-backup hook rewrites a database dump. If the hook usually rewrites it, an
+ * unchanged dump is reported as a problem. Both counters, `writes` and `streak`, are capped at 2.
  */
 export interface DumpRecord {
   /** Number of backups for which the pre-backup hook has written this dump file. */

@@ -184,8 +184,8 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // If no stored record has this guest's unique ID, match by name. Take only the first match, because the others might
-  // be deleted guests whose backups must stay accessible.
+  // If no stored record has this guest's unique ID, match by name. Take only the first record with that name. The other
+  // records might belong to deleted guests, whose backups must stay accessible.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 

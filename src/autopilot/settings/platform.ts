@@ -14,8 +14,8 @@ export interface StorageLayout {
    */
   canonicalPath(path: string): string
   /**
-   * True for a folder that holds the data of all applications on the NAS. A container that mounts this whole folder,
-   * such as a file manager, keeps no data of its own there.
+   * True for the NAS folder that holds the data of all applications. If a container such as a file manager mounts this
+   * whole folder, the folder does not count as that container's own data.
    */
   isOverview(path: string): boolean
   /**

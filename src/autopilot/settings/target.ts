@@ -68,8 +68,8 @@ export function targetsOf(settings: Destinations, service: ServiceSettings): Tar
 }
 
 /**
- * Returns the service's destinations that are listed before this one. Used to refuse a destination that points to the
- * same storage as an earlier one.
+ * Returns the service's destinations that are listed before the given one. Callers compare them with the given
+ * destination, and refuse it if it points to the same storage.
  */
 export function targetsBefore(settings: Destinations, target: Target): Target[] {
   const targets = targetsOf(settings, target.service)

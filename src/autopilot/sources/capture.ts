@@ -24,9 +24,9 @@ import {removeLeftovers} from './temporary.js'
 type Use<T> = (payload: Payload) => Async<T>
 
 /**
- * Returns the backup implementation for a service that consists of files. It fails only if the files cannot be read:
- * with `not-found` for a missing path, and with `unreachable` for an offline host. Lesser problems are recorded with
- * the affected path or database.
+ * Returns the backup implementation for a service that consists of files. A backup fails only if the files cannot be
+ * read: with `not-found` for a missing path, and with `unreachable` for an offline host. Lesser problems are recorded
+ * in the backup's metadata for the affected path or database.
  */
 export function fileCapturer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Capturer {
   const {programs} = autopilot
@@ -78,7 +78,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
       // If two components of the backup have the same name, keep the later entry, which is more specific. For example,
-      // a configured path may also be listed as the excluded signing key.
+      // if the user lists the signing key as a path to back up, the entry that marks it as excluded wins.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
@@ -91,8 +91,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
     return safeTry(async function* () {
       const used = await use(payload)
-      // Check that the paths still exist after the backup. If one disappears during a file-by-file backup, that causes
-      // only a warning, and none at all with restic 0.14.
+      // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
+      // disappears midway: it only warns, and restic 0.14 does not even do that.
       const checked = await checkPaths(service, selection.paths, programs)
       if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
       return used
@@ -119,9 +119,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 }
 
 /**
- * Merges the list of backed-up paths with the list of databases. A path that contains a database is allowed to be empty
- * in the backup, because a dump replaces the database files. A lost disk is still noticed, because the database is then
- * reported as missing.
+ * Merges the list of backed-up paths with the list of databases. A path that contains a database is allowed to be
+ * empty, because the backup stores a dump instead of the database files. This does not hide the loss of that path's
+ * disk, which is reported as a missing database.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

@@ -149,8 +149,8 @@ export function dumpComponents(
   }
 
   /**
-   * Checks database dump files for damage. A file that another process is still writing is assumed not to be a dump,
-   * unless earlier backups show that it is one.
+   * Checks database dump files for damage. A file that looks damaged but is still being written is assumed not to be a
+   * dump, unless earlier backups show that it is one.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -175,8 +175,8 @@ export function dumpComponents(
 
   /**
    * Finds database dumps that a pre-backup hook wrote outside the backed-up paths, probably by mistake. If the backup
-   * contains a dump of its own, the outside dumps are assumed to be temporary files, and only previously reported ones
-   * are returned.
+   * already contains a dump, new dumps outside it are ignored, because they are probably temporary files. Dumps that
+   * were reported before are still returned.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -235,8 +235,8 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
   const sharedName = ({name}: Dump): string => `${posix.dirname(name)}/*${posix.extname(name)}`
   return dumps.map((dump) => {
     const siblings = dumps.filter((other) => sharedName(other) === sharedName(dump))
-    // Group dump files only if they have an extension. Without one, the group's name pattern would match every file in
-    // the folder.
+    // Group dump files only if they have an extension. A group is named by a pattern such as `*.sql`, and a plain `*`
+    // would match every file in the folder.
     const isShared = siblings.length > MAX_DUMPS_PER_FOLDER && posix.extname(dump.name) !== ''
     return isShared && dump.known === undefined ? {...dump, name: sharedName(dump)} : dump
   })

@@ -50,8 +50,8 @@ export interface ServiceFiles {
    */
   readonly allowsDirectRead?: boolean
   /**
-   * True if the service's files are disk images. These are backed up as one stream, because they change daily and
-   * skipping unchanged files would save nothing.
+   * True if the service's files are disk images. They are backed up as one stream instead of file by file, because disk
+   * images change daily, so there would be no unchanged files to skip.
    */
   readonly hasDiskImages?: boolean
   /** Path of an SQLite database that the service always has. A backup without it is reported as a problem. */

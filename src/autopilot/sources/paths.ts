@@ -11,7 +11,7 @@ elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
 done`
 
 /**
- * Returns the paths that do not exist on a host, and the targets of those that are symbolic links. Fails like
+ * Checks paths on a host. Returns the missing paths and the targets of any symbolic links. Passes on the failures of
  * `Programs.run`.
  */
 export function locate(

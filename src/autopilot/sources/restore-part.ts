@@ -35,8 +35,8 @@ export function parentsOf(file: string): string[] {
 
 /**
  * Saves one file or folder from a backup to a temporary tar file, so that the `use` callback can read it twice with
- * only one download. If the disk has too little free space, the data is streamed instead. Fails like `tryFiles`, or
- * with the failure of the stream or of `use`.
+ * only one download. If the disk has too little free space, the data is streamed instead. Returns the failures of
+ * `tryFiles`, the stream and the callback.
  */
 export function withLocalCopy<T>(
   stream: Stream,

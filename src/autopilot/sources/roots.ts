@@ -37,7 +37,8 @@ export interface Roots {
 
 /**
  * Returns one backup component (a separately tracked part of the backup) for each backed-up path. A disk that is
- * mounted below such a path gets its own component, because it can go missing on its own. Fails like `Programs.run`.
+ * mounted below such a path gets its own component, because it can go missing on its own. Passes on the failures of
+ * `Programs.run`.
  * @param previous the components of the previous backup
  */
 export function rootComponents(
@@ -63,8 +64,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // Do not alert if the target of a backed-up symbolic link disappears from later backups. Its files are tracked
-      // under the link's name, so pointing the link elsewhere must not look like data loss.
+      // A symbolic link's target is backed up too, but its files are tracked under the link's name. So do not alert if
+      // the target drops out of later backups: the link may just point elsewhere now.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)

@@ -20,8 +20,9 @@ if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f --
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
- * Path patterns that match backup signing keys in any config folder. Remote hosts are searched too, because a "remote"
- * host might really be this machine. Their config folder is unknown.
+ * Path patterns that match backup signing keys, so that backups can exclude them. Remote hosts are searched too,
+ * because a "remote" host might really be this machine. The remote pattern is broader, because the config folder's name
+ * there is unknown.
  */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
@@ -41,7 +42,8 @@ export interface Selection extends FileTree {
 
 /**
  * Finds the paths of a service, and the files below them that must never be backed up. Fails with `not-found` for a
- * missing path, with `config-invalid` if the backups would be stored among the files, and like `Programs.run`.
+ * missing path, and with `config-invalid` if the backups would be stored among the files. Also returns the failures of
+ * `Programs.run`.
  */
 export function selectFiles(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Async<Selection> {
   return safeTry(async function* () {

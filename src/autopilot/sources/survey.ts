@@ -12,8 +12,8 @@ import {selectFiles} from './selection.js'
 const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* +(\.\/.+)$/
 const LISTING = ['--verbose', '--verbose', '--full-time', '--utc', '--quoting-style=escape']
 /**
- * The number of groups of adjacent files that are sampled to estimate a backup's size. Groups are used because adjacent
- * files are often similar.
+ * A backup's size is estimated from a sample of its files. This is the number of evenly spaced positions in the file
+ * list at which consecutive files are sampled.
  */
 const SAMPLE_RUNS = 16
 
@@ -23,8 +23,8 @@ interface ListedFile extends SurveyedFile {
 }
 
 /**
- * Lists the files that a backup would contain. With /dev/null as its output, tar does not read their contents. Fails
- * like `selectFiles`.
+ * Lists the files that a backup would contain. This runs tar with /dev/null as its output, which makes tar skip reading
+ * the file contents. Returns the failures of `selectFiles`.
  */
 export function surveyFiles(service: ServiceSettings, layout: ServiceFiles, autopilot: Autopilot): Async<Survey> {
   const {programs} = autopilot

@@ -9,12 +9,15 @@ import {metered} from '../programs/progress.js'
 import {ArchiveEnd, TAR_ACCEPTED} from '../programs/tar.js'
 
 /**
- * Makes tar sort the files by name. GNU tar before 1.28 rejects this option, and uses the directory order, which rarely
- * changes.
+ * The tar option that sorts files by name, so that the archive is reproducible. GNU tar before 1.28 rejects it, and is
+ * then run again without it. The files then come in directory order, which rarely changes.
  */
 const SORTED = '--sort=name'
 
-/** Returns the output of a tar program as a stream. Each read starts the program again. Unchanged files give the same bytes. */
+/**
+ * Returns the output of a tar program as a stream. Each read of the stream runs tar again, and gives the same bytes as
+ * long as the files have not changed.
+ */
 export function tarStream(program: Program, programs: Programs): Stream {
   return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink))}
 }

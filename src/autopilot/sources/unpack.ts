@@ -39,7 +39,7 @@ export function foreignFile(
 }
 
 /**
- * Pipes a stream into a program, and waits until the program has exited. Fails with the failure of the stream, or like
+ * Pipes a stream into a program, and waits until the program has exited. Returns the failures of the stream and of
  * `Programs.run`.
  */
 export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, programs: Programs): Async<void> {

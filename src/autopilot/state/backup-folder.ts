@@ -166,8 +166,8 @@ function mountTable(): string {
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
-  // Compare the folders' network shares before accessing the folders. The second folder might be on an unreachable
-  // server, where any access would hang.
+  // Compare the network shares first, so that the second folder is accessed only if it is on the same share as the
+  // first. A different share might be unreachable, and any access to it would hang.
   return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
 }
 

@@ -4,8 +4,8 @@ const RECEIPT = `json_patch('{}', json_object(
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
 /**
- * SQL that migrates a backup's old verification status to a list of check results. In the old table, an empty `trace`
- * column meant that the backup was modified. Such a backup gets an empty list, so that it is verified again.
+ * SQL that migrates a backup's old verification status to a list of check results. A backup that was modified after its
+ * verification (marked by an empty `trace` column) gets an empty list, so that it is verified again.
  */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(

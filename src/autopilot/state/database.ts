@@ -162,8 +162,8 @@ export class Database {
 
   /**
    * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite.
-   * @param onFallback if given, any database error causes a switch to an in-memory database, and this function is
-   * called once per outage. If omitted, statements throw on errors, and opening fails with `not-supported` (file from a
+   * @param onFallback enables switching to an in-memory database after any database error, and is called once per
+   * outage. Without this callback, statements throw on errors, and opening fails with `not-supported` (file from a
    * newer version) or `unexpected`.
    */
   static open(

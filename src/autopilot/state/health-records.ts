@@ -69,8 +69,7 @@ export class HealthRecords {
       return
     }
 
-    // Write health check results in chronological order, starting with the buffered ones. Readers of the database
-    // compare their timestamps.
+    // Write the buffered health check results first, so that all results are stored in chronological order.
     this.flush()
     for (const result of added) {
       this.#saveState(result.health)
@@ -190,8 +189,8 @@ export class HealthRecords {
   }
 
   /**
-   * Deletes expired check history at most once an hour. Deleting it row by row would rewrite the same database pages
-   * repeatedly.
+   * Deletes expired health check history, at most once an hour. Deleting each row as soon as it expires would rewrite
+   * the same database pages repeatedly.
    */
   #prune(now: number): void {
     const hour = startOfHour(now)

@@ -141,8 +141,8 @@ export class Messages {
   }
 
   /**
-   * Ends a mute that was set to last until the service is healthy again. Does nothing unless the mute began earlier
-   * than `before`.
+   * Unmutes a service whose alerts were muted until it is healthy again.
+   * @param before only a mute that began before this time is ended
    */
   endMute(name: string, before: number): void {
     this.database.run('delete from mutes where name = ? and until is null and since < ?', name, before)

@@ -160,9 +160,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if a job run belongs to this installation, and not to another one that shares the backup storage. A run
-   * belongs to it if the run is in the state database. Runs that are older than the database count too, because an
-   * earlier database might have been lost.
+   * True if a job run belongs to this installation, and not to another one that shares the backup storage. This
+   * installation's runs are listed in the state database. Runs that predate the database are assumed to belong to it
+   * too, because an earlier database might have been lost.
    */
   isOwnRun(run: string): boolean {
     const sql =

@@ -40,8 +40,9 @@ export function findUpdates(
 }
 
 /**
- * Deletes the first-seen times of updates that have been installed. An update script might describe its next update
- * with the same text. That update would then inherit the old time, and bypass the `min_age` setting.
+ * Deletes the first-seen times of updates that have been installed. Updates from a script are identified by their
+ * description, which a later update might repeat. If the old time were kept, that later update would look old enough to
+ * pass the `min_age` setting at once.
  */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))

@@ -294,8 +294,9 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Collect the warnings about skipped updates before installing, because the installation does not report all of
-    // them. With the `min_age` setting, it reports almost none, since it sees only the allowed versions.
+    // Collect the warnings about skipped updates now, because the install step does not report all of them. With the
+    // `min_age` setting, that step is given only the updates to install, so it knows almost nothing about the skipped
+    // ones.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )

@@ -1,8 +1,9 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 
 /**
- * Marks each update that is younger than the `min_age` setting as `waiting`. Also returns when each version was first
- * seen. Versions that are no longer offered are dropped from that list, unless a package source was unreachable.
+ * Marks each update that is younger than the `min_age` setting as `waiting`. Age counts from when a version was first
+ * seen, so the updated list of these times is returned too. The list drops versions that are no longer offered, unless
+ * a package source was unreachable.
  */
 export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')

@@ -92,8 +92,8 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // If `compose up` failed earlier, retry it now. It might have failed because some containers still referred to a
-      // deleted container, and those have just been recreated.
+      // If `compose up` failed earlier, retry it. The cause might have been containers that referred to a deleted
+      // container, and recreating them has just fixed that.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -17,8 +17,8 @@ interface HostAccess {
 }
 
 /**
- * Returns the updater for a service on this machine or an SSH host. If the service has no snapshots, an update can be
- * rolled back only by a configured `undo` command or a plugin.
+ * Returns the updater for a service on this machine or an SSH host. Without the `snapshots` argument, the updater can
+ * roll back only through a configured `undo` command or a plugin.
  */
 export function hostUpdater(
   {name}: Pick<ServiceSettings, 'name'>,
@@ -66,8 +66,8 @@ function rollbackPointOf(run: string): RollbackPoint {
 const RECENT_STEPS = 50
 
 /**
- * Returns the rollback point of the last update, unless it was already rolled back. A rollback that failed before
- * changing anything can be retried.
+ * Returns the rollback point of the last update, unless that update was already rolled back. A rollback that failed
+ * before changing anything does not count, so that the user can retry it.
  */
 function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
   const last = state

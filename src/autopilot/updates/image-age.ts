@@ -60,8 +60,8 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // If the running image never appeared in an update check, the user installed it manually. Then offer only the newest
-  // image, because the others might be downgrades.
+  // If the running image never appeared in an update check, the user installed it manually. The images from earlier
+  // checks might be older than the running one, so offer only the newest.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
   // If the registry has moved an image tag back to an earlier image, treat the images published in between as

@@ -29,8 +29,9 @@ const POLL_MS = 1000
 /** Shell script that prints the ID of each Docker image, or an empty line if the image does not exist. */
 const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
 /**
- * Shell script that pulls images, given as pairs of name and platform. An image from `docker build` or `docker load`
- * may be in no registry, so the script prints its name instead of failing.
+ * Shell script that pulls Docker images, given as pairs of name and platform. A failed pull ends the script, unless the
+ * image came from `docker build` or `docker load`. Such an image might be in no registry, so the script prints its name
+ * and continues.
  */
 const PULL = `while [ $# -gt 0 ]; do
   if ! docker pull --quiet --platform "$2" "$1" >/dev/null; then
@@ -45,8 +46,8 @@ const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
 /**
- * Shell script that tags each given image ID in the local repository $1, and removes all other tags from that
- * repository. Docker deletes an image when its last tag is removed.
+ * Shell script that keeps only the given Docker images in the local repository $1. It tags each given image ID there,
+ * and removes the repository's other tags. Docker then deletes the images that have lost their last tag.
  */
 const KEEP_ONLY = `repository=$1; shift
 for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
@@ -83,7 +84,8 @@ export interface Stack {
   /**
    * Recreates the containers whose image has changed, and starts all containers.
    * @param images maps each image name to its ID. The images are already tagged with these names.
-   * @param areNewest true if pulling the images again would do no harm
+   * @param areNewest true if these are the newest images in their registries, so that a tool that pulls before it
+   * starts a container can be used
    */
   start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
 }
@@ -249,8 +251,9 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Maps each Docker image name to the image ID that its containers should run. If the `only` parameter lists updates,
-   * just those are applied, and all other containers keep their current image.
+   * Maps each Docker image name to the image ID that its containers should run after an update.
+   * @param only the updates to apply; all other containers keep their current image. If undefined, all containers get
+   * the newest image.
    */
   async #imagesToStart(
     project: StackDefinition,

@@ -162,8 +162,8 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
-    // apk cannot be limited to certain versions. To honor `min_age`, all updates wait until the newest is old enough,
-    // and the package index is not refreshed before installing.
+    // apk cannot be told which versions to install. To honor `min_age`, all updates therefore wait until the newest one
+    // is old enough. The package index is not refreshed before installing, because that could bring in newer versions.
     limit: () => `look() {
   echo '== updates'
   apk version -l '<' 2>&1

@@ -12,8 +12,8 @@ import {holdOf} from './wording.js'
  */
 const MAX_BASELINES = 2
 /**
- * Maximum age of a backup that is kept as a reference for detecting gradual file loss. Losing only a few files in this
- * time counts as normal use.
+ * Maximum age of a backup that is kept as a reference for detecting gradual file loss. A loss that is still too small
+ * for an alert after this time counts as normal use.
  */
 const MAX_AGE_MS = 60 * DAY_MS
 /**
@@ -74,8 +74,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Reference backups for detecting gradual file loss expire. Ignore those that are past half their lifetime, because
-  // they might expire before a new loss is large enough for an alert.
+  // Older backups are kept for a limited time as references for detecting gradual file loss. For a new loss, rely only
+  // on those with over half of that time left. The others might expire before the loss is large enough for an alert.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -115,8 +115,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory has lost at least about 1% of its files since the previous backup. At that rate, the loss would
- * become large within 60 days.
+ * True if a directory might be losing files gradually: it has lost at least about 1% of them since the previous backup.
+ * If that happened with every daily backup, the loss would be large within 60 days.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

@@ -95,14 +95,14 @@ function withoutMoved(
   // rename a file, whereas ransomware changes it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
-  // Ransomware can preserve a file's size and modification time when it encrypts x.jpg in place or replaces it with
-  // x.jpg.locked.
+  // An unchanged size and modification time do not prove that a file was only moved. Ransomware can preserve both when
+  // it encrypts x.jpg in place or replaces it with x.jpg.locked.
   const mayBeEncrypted = (file: FileEntry): boolean => {
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  // To detect moved files, match the new files against those that disappeared. A Bloom filter rules out most new files
-  // first, so that the map stays small even if every file has changed.
+  // To detect moved files, match the new files against those that disappeared. A Bloom filter first rules out most new
+  // files that have no match, which saves memory if every file has changed.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
@@ -144,9 +144,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // A file with new contents but an unchanged modification time is normally corrupted. But a file that was being
-  // written during the earlier backup might just have changed twice within one second. With clock skew, such a file can
-  // be misreported as corrupted, but only once.
+  // New contents with an unchanged modification time normally mean corruption. Make an exception for a file that was in
+  // use during the earlier backup, because it might have been written twice within one second. Clock skew can defeat
+  // this exception and cause one false alert.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes the changes in its write-ahead log. So its contents can change although
   // the database file's modification time stays the same.

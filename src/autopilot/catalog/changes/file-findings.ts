@@ -114,8 +114,8 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const {earlier} = comparison
   const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
   const all = earlier.files.filter(isJudged)
-  // When computing the percentage of lost files, leave out files whose loss is routine or already reported. They would
-  // inflate the total, and make the percentage look smaller.
+  // The percentage of lost files counts only new, unexplained losses. So leave routine or already reported losses out
+  // of the total too, or the percentage would be too low.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, criticalFileLosses(unexplained, all, context.roots)))
@@ -145,8 +145,8 @@ function areSiblingsDisappearing(
 }
 
 /**
- * True if a file that was already reported as overwritten has been edited again. Its intermediate versions are not
- * worth keeping extra backups for.
+ * True if a file that was already reported as overwritten has been edited again. The backup with the original version
+ * is already kept from deletion, so backups with intermediate versions need not be.
  */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)

@@ -55,8 +55,8 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // If the file's metadata is unchanged, reuse its existing row to save memory. The next call overwrites the
-    // duplicate row that was just written.
+    // If the file's metadata is the same as in its previous row, reuse that row to save memory. The row count then
+    // stays the same, so the next call overwrites the duplicate row.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row

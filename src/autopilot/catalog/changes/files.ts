@@ -22,8 +22,8 @@ export interface FileHistory extends BaselineHistory {
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
   /**
-   * Directories whose lost files the user has acknowledged. Each directory is no longer compared with backups that are
-   * older than its `time` field.
+   * Directories in which the user has acknowledged a file loss. To avoid reporting that loss again, a directory is not
+   * compared with backups from before the given `time`.
    */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
   /**
@@ -117,8 +117,9 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
 }
 
 /**
- * Treats a file that looks corrupted as edited if it has looked corrupted before. Some programs change a file without
- * updating its modification time. Edited files are reported only if there are many of them.
+ * Reclassifies a seemingly corrupted file as edited if the same file has looked corrupted before. A file looks
+ * corrupted when its contents change but its modification time does not. If that happens repeatedly, the likely cause
+ * is a program that preserves the time.
  */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
   if (rewritten.size === 0) return comparison
@@ -173,8 +174,9 @@ function referenceBackups({previous, history, findings, componentFindings}: File
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Acknowledging a general fault of a disk, path or database must not silence alerts about its lost files. Such a
-  // fault can last a long time, and would hide file losses until it is fixed.
+  // When the user acknowledges an alert, the file losses that it covers are not reported again. Exclude alerts about a
+  // general fault of a disk, path or database. Such a fault can last a long time, and would hide new file losses until
+  // it is fixed.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -198,8 +200,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, a file that seems to be restored may still have the wrong contents. So close the alert about
-  // lost files only if their size or modification time has changed since the previous backup.
+  // Without checksums, files are compared only by size and modification time, so a damaged file can look intact. Close
+  // the data loss alert only if the previous backup showed the loss in a way that this comparison can detect.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

@@ -6,13 +6,13 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * A group of files counts as a cache once its total deletions reach this multiple of its highest file count. Deletions
- * in a cache are routine.
+ * A group of files counts as a cache, where deletions are routine, once its total deletions reach this factor times its
+ * highest file count.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
- * Deletions are unusual if their number exceeds the highest earlier number per backup times this factor. This applies
- * even in folders where deletions are routine.
+ * Even in a folder where deletions are routine, a backup has unusually many if their number exceeds this factor times
+ * the highest number in any earlier backup.
  */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
@@ -39,9 +39,8 @@ export interface Turnover {
 export interface ReportedTree {
   readonly path: string
   /**
-   * A cutoff time in seconds: files modified up to this time count as permanent data, and newer files might be
-   * temporary. It is the modification time of the directory's newest remaining file when the alert about lost files was
-   * raised.
+   * The time, in seconds, that separates a directory's permanent files from newer ones that might be temporary. It is
+   * the modification time of the newest file that was left when the directory caused an alert about lost files.
    */
   readonly stableUntil: number
 }
@@ -86,7 +85,7 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Consider only the file groups with enough deletions to count as a cache. If there are none, this avoids a slow pass
+  // Only a group of files with many past deletions can count as a cache. If there is no such group, skip the slow pass
   // over all files.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)

@@ -7,8 +7,8 @@ import {quoted, unchangedDraft} from './wording.js'
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
 /**
- * Maximum number of separate notices about a service's backup warnings. Further warnings are added to the newest
- * notice, so that they do not cause an alert every night.
+ * Maximum number of separate notices about a service's backup warnings. Each new notice sends an alert. Further
+ * warnings are added to the newest notice, so that ever-changing warnings do not cause an alert every night.
  */
 const MAX_FINDINGS = 5
 

@@ -65,8 +65,8 @@ export class CredentialFiles implements Credentials {
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
     // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after
-    // an upgrade, because users' scripts call them. An upgrade is recognized by the missing metrics token, which those
-    // versions did not create.
+    // an upgrade, because users' scripts call them. Those versions created no metrics token, so a dashboard token
+    // without a metrics token indicates an upgrade.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {

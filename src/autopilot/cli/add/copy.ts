@@ -178,8 +178,8 @@ function folderOf({repository, root}: BackupSettings): string | undefined {
 }
 
 /**
- * Tests and prepares a new destination, and returns a sentence about what worked. Fails like `checkGuestCopies` and
- * `prepareDestination`.
+ * Tests and prepares a new backup destination, and returns a success message. Passes on the failures of
+ * `checkGuestCopies` and `prepareDestination`.
  */
 export function testCopy(
   command: {warning(text: string): Promise<void>},

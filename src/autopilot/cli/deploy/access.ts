@@ -46,8 +46,8 @@ export class DeployedAccess extends Service {
   }
 
   /**
-   * Creates an API token and returns its secret. Any existing token with the same name is replaced, because Proxmox VE
-   * shows a secret only once.
+   * Creates an API token and returns its secret. An existing token with the same name is replaced, because its secret
+   * cannot be read again from Proxmox VE.
    */
   newToken(container: string, options: WaitOptions): Async<string> {
     const parameters = {privsep: '1', comment: `Autopilot in the container ${container}`}
@@ -157,8 +157,8 @@ export class DeployedAccess extends Service {
 }
 
 /**
- * Derives a role's name from its privileges, so that several autopilots can share roles without changing each other's
- * access.
+ * Derives a Proxmox role's name from its privileges. An autopilot that needs different privileges therefore gets a
+ * different role, and never modifies a role that another autopilot uses.
  */
 function roleOf(privileges: readonly string[]): string {
   const list = privileges.join(',')

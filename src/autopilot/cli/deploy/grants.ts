@@ -22,8 +22,8 @@ export interface ApiGrant {
   /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
   /**
-   * Why the API token needs these privileges. Empty for a guest that the config file excludes, whose ACL entry only
-   * blocks inherited privileges.
+   * Why the API token needs these privileges. Empty for a guest that the config file excludes: that guest gets an ACL
+   * entry only to block the privileges that it would inherit.
    */
   readonly reasons: readonly GrantReason[]
 }

@@ -30,16 +30,16 @@ const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random text that `deploy` writes into the notes of a new container. The text identifies the container
- * until `deploy` has marked the container with an ACL entry. The text is also saved in the comment of a Proxmox group.
+ * Matches the random text that `deploy` writes into the notes of a new container. Until the container is marked with an
+ * ACL entry, `deploy` recognizes it by comparing that text with a copy in a Proxmox group's comment.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
 export const groupOf = (name: string): string => `homelab-autopilot-${name}`
 
 /**
- * Finds the container that `deploy` created under this name. Fails with `refused` if the name belongs only to some
- * other container.
+ * Finds the container that `deploy` created under the given name. Fails with `refused` if a container has that name but
+ * was not created by `deploy`.
  */
 export function deployedContainer(pve: Pve, name: string): Async<Guest | undefined> {
   return safeTry(async function* () {

@@ -150,9 +150,9 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // The autopilot's SSH key can run only this script on a node. The file is named after its hash, and all nodes share
-    // the `authorized_keys` line that names it. So a node that missed a deployment refuses every command instead of
-    // running an outdated script.
+    // The autopilot's SSH key can run only this script on a node. All nodes share one `authorized_keys` line, which
+    // names the script by its hash. A node that missed a deployment lacks that file, so it refuses every command
+    // instead of running an outdated script.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

@@ -70,8 +70,8 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of all guests, including those that the config file excludes. The privileges that the autopilot is
-   * granted for future guests must not apply to these.
+   * The VMIDs of all existing guests, including those that the config file excludes. Privileges that the autopilot is
+   * granted in advance for future guests must not extend to these VMIDs.
    */
   readonly vmids: readonly number[]
   /** The services whose VMID is unknown. The autopilot cannot be granted privileges on their guests. */
@@ -116,8 +116,8 @@ const EXPORT: Grants = [
  */
 const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Network', 'VM.Config.Options']
 /**
- * The privileges needed to overwrite a container with a backup. VM.Backup alone would work, but restoring the firewall
- * rules needs VM.Allocate.
+ * The privileges needed to overwrite a container with a backup. VM.Allocate is included because the container's
+ * firewall rules are not restored without it.
  */
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
 /** Privileges to prepare a test VM: add a serial port, read it through the console, and detach the node's drives. */
@@ -230,8 +230,8 @@ function serviceUses(
     const {storage} = settings.restoreTests
     const grants: Grants = [
       [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
-      // The VM.GuestAgent.Audit privilege is only used to see whether the original VM's guest agent responds. It does
-      // not exist before Proxmox VE 9.
+      // Request the VM.GuestAgent.Audit privilege only on Proxmox VE 9 or later, because older versions do not have it.
+      // It is used to see whether the original VM's guest agent responds.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),
       ...(storage === undefined ? [] : [storageGrant(storage)]),

@@ -75,8 +75,8 @@ export interface GrantedHost extends ReachedHost {
 /** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
   /**
-   * The SSH hosts, sorted by how much access the autopilot's key gets, lowest first. If two hosts share an
-   * `authorized_keys` file, the one listed last determines the key's access.
+   * The SSH hosts, sorted by how much access the autopilot's key gets, lowest first. The key is installed in this
+   * order, so if two hosts share an `authorized_keys` file, the higher access level overwrites the lower one.
    */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
@@ -89,8 +89,8 @@ export interface SshGrants {
 export interface KeyNames {
   readonly comment: string
   /**
-   * The folder that holds the SSH key's forced command, relative to `~/.ssh`. Cluster nodes share `authorized_keys`,
-   * but not this folder.
+   * The folder that holds the SSH key's forced command, relative to `~/.ssh`. Each cluster node needs its own copy of
+   * this folder, even though the nodes share `authorized_keys`.
    */
   readonly folder: string
 }
@@ -99,8 +99,8 @@ export interface Acceptance {
   /** The `authorized_keys` line that lets the autopilot's SSH key log in. */
   readonly line: string
   /**
-   * The `authorized_keys` line to use instead if the host is a Proxmox VE node. The autopilot's SSH key already has a
-   * forced command there, and a key can have only one.
+   * The `authorized_keys` line to use instead of `line` if the host is a Proxmox VE node. On nodes, the autopilot's SSH
+   * key already has a forced command. A key can have only one, so this line cannot add another for SFTP.
    */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}

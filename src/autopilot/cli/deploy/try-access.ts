@@ -131,8 +131,8 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Do not require two of the privileges. Searching for guests without backups is optional, and
-      // VM.GuestAgent.Unrestricted already includes VM.GuestAgent.Audit.
+      // Skip the privilege for finding guests without backups, because that feature is optional. Also skip
+      // VM.GuestAgent.Audit, because VM.GuestAgent.Unrestricted includes it.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
@@ -143,7 +143,7 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
 
 /**
  * Tests SSH to a node by running a command as root, as the autopilot's jobs do. For a non-root SSH user, this also
- * tests sudo. Fails like `NodeSshService.target` and `Programs.run`.
+ * tests sudo. Returns the failures of `NodeSshService.target` and `Programs.run`.
  */
 export function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
   return safeTry(async function* () {

@@ -247,8 +247,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     const typedWords = typed === undefined ? [] : ['--context', typed]
     const hint = `To switch: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
     // Refuse if `--context` selects a different cluster than the config file does, because the wrong guests would be
-    // added to the file. If the file identifies its cluster by `hypervisor.host`, only warn, because one cluster can
-    // have several addresses.
+    // added to the file. Only warn if the file identifies its cluster by address (`hypervisor.host`), because a
+    // different address might still be the same cluster.
     if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
     await this.warning(`${problem}. ${hint}`)
     return false

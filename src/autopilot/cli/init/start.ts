@@ -96,8 +96,8 @@ export function hasServices({guests, services}: AutopilotSettings): boolean {
 }
 
 /**
- * Makes the first backup and starts the daemon. If the daemon is to run in this terminal, the caller must start it,
- * because that never returns.
+ * Makes the first backup, and deploys or installs the daemon. A daemon that runs in the foreground is left for the
+ * caller to start, because it would keep this function from returning.
  */
 export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPlan): Promise<Proof> {
   const proofs: Proof[] = []

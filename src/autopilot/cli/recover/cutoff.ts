@@ -7,8 +7,8 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 
 /**
- * A reminder, shown before a recovery, to say when a break-in happened. The autopilot cannot detect an intruder's
- * backups by itself, because they may have valid signatures.
+ * Shown before a recovery, to remind the user to pass the time of any break-in with `--before`. The autopilot needs
+ * that time to exclude an intruder's backups, because they might have valid signatures.
  */
 export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and restoring them may run malicious commands.'

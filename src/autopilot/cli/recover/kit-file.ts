@@ -25,8 +25,8 @@ const kitSchema = z.strictObject({
   storages: z.optional(z.array(storageSchema)),
   /**
    * The contents of the config files. A recovery kit for a single backup destination includes them only if that
-   * destination is a local folder. Such a folder could be lost while the guest backups on a Proxmox Backup Server
-   * survive.
+   * destination is a local folder. If the folder is lost, the kit's copy is needed to restore guests from a surviving
+   * Proxmox Backup Server.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(

@@ -135,8 +135,8 @@ function kitDestination(
   const score = (destination: DestinationSettings): number => {
     const {backup, isImmutable, isPrimary, services} = destination
     const {repository} = backup
-    // Rank the backup destinations only by their settings, so that the recovery kit does not depend on which disk is
-    // mounted today.
+    // Rank the backup destinations only by their settings, and ignore what is mounted. Otherwise, the recovery kit
+    // could name a different destination whenever a disk is plugged in.
     const isRemote = repository !== undefined && !repository.startsWith('/')
     const location = locations.ofCopy(
       destination,
@@ -156,8 +156,8 @@ function kitDestination(
 }
 
 /**
- * Returns the password of a restic repository if it was generated automatically. A printed recovery kit does not become
- * outdated when this password changes, because each disk stores its own password next to the repository.
+ * Returns the password of a restic repository if it was generated automatically. Such a password is also stored next to
+ * its repository, so a printed recovery kit still works if the password changes.
  */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -181,8 +181,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // Include the config files in the recovery kit if their backup is in a local folder and the guest backups are on a
-    // Proxmox Backup Server. A disaster could destroy that folder and leave only the guest backups.
+    // If the config files are backed up to a local folder and the guests to a Proxmox Backup Server, a disaster could
+    // destroy the config files but not the guest backups. In that case, include the config files in the recovery kit.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true

@@ -304,8 +304,9 @@ function isSettings(file: ConfigFile): boolean {
 }
 
 /**
- * Returns the recovery's working folder. Each `--before` time gets its own folder. This avoids reusing plugins and
- * services from an earlier attempt, which an intruder may have forged.
+ * Returns the recovery's working folder. After a break-in, the user may retry with an earlier `--before` time. Each
+ * time value gets its own folder, so that the retry does not reuse possibly forged plugins and services from the
+ * previous attempt.
  */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`

@@ -22,8 +22,8 @@ export async function reportDaemon(
 }
 
 /**
- * Returns a warning if the cluster has an autopilot container that this machine has no record of. An older version or
- * another machine may have deployed it. Commands are not forwarded to that container, because it may run another config
+ * Returns a warning if the cluster has an autopilot container that this machine has no record of, for example because
+ * another machine deployed it. Commands are not forwarded to such a container, because it might use a different config
  * file.
  */
 async function unrecordedDeployment(autopilot: Autopilot): Promise<string | undefined> {

@@ -63,8 +63,8 @@ function localPage(address: string): string {
 }
 
 /**
- * True if a request may have been triggered by another website. Browsers report that in `Sec-Fetch-Site`, but only over
- * HTTPS and to localhost. Without the header, every page load counts as possibly cross-site.
+ * True if a request might have been triggered by another website. Browsers reveal this in the `Sec-Fetch-Site` header,
+ * which they send only over HTTPS or to localhost. If the header is missing, returns true for every page load.
  */
 function mayBeCrossSite(c: Context): boolean {
   const site = c.req.header('Sec-Fetch-Site')

@@ -32,8 +32,8 @@ export function followChoices(form: HTMLFormElement): void {
       return
     }
 
-    // Update the preview in place. This enables the confirm button again, and preserves the service name that the user
-    // has typed to confirm.
+    // Patch the action's preview instead of replacing it, to preserve the service name that the user has typed as
+    // confirmation. Patching also enables the confirm button again.
     patch(plan, fresh)
     history.replaceState(null, '', url)
   }

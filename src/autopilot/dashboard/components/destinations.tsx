@@ -60,8 +60,8 @@ function FolderUsage({
 }: Pick<DestinationsProps, 'forecasts'> & {readonly destination: DestinationSummary}) {
   if (forecasts === undefined) return <Pending>Computing the forecast…</Pending>
   const {neededBytes, space} = forecasts.find(({destination}) => destination === name) ?? {}
-  // The forecast is based on the newest backups, so it can be lower than the space already in use. Older backups might
-  // contain since-deleted data, or be kept longer than the retention policy requires.
+  // Never show a forecast below the space already in use. The estimate can be lower, because it is based on the newest
+  // backups. Older backups might contain since-deleted data, or be kept beyond the retention policy.
   const peakBytes = neededBytes === undefined ? undefined : Math.max(neededBytes, usedBytes)
   const missingBytes = space?.missingBytes
   return (

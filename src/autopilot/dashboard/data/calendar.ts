@@ -73,8 +73,8 @@ function statesByDay(
   // missing, because retention never deletes the newest backup.
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 
-  // In the calendar, do not show missing backups for days before the first recorded attempt. Backups from those days
-  // might have expired, and their records might have been lost when the state database was rebuilt.
+  // In the calendar, do not show missing backups for days before the first recorded attempt. Backups may well have been
+  // made on those days: expired backups leave no record once the state database has been rebuilt.
   const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
   const backupTimes = [...stored, ...made].map(({time}) => time)
   const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)

@@ -100,7 +100,7 @@ function lastRestore({state}: Autopilot, service: string): ServiceContext['resto
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {
   if (!isInCluster(service)) return undefined
   const [type, selector] = guestSelector(service)
-  // Find the guest by name, or else by its recorded VMID, because the cluster does not list the names of guests on an
+  // Find the guest by name. Fall back to its recorded VMID, because the cluster does not list the names of guests on an
   // offline node.
   const named = findGuestsByName(guests, selector).find((guest) => guest.type === type)
   return named ?? guests.find(({vmid}) => vmid === known?.vmid)

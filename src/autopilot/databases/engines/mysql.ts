@@ -15,8 +15,8 @@ const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
 const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
 /**
- * SQL that locks the passwordless root accounts of a freshly initialized MySQL server, in case the dump does not
- * replace them.
+ * SQL that locks the passwordless root accounts of a freshly initialized MySQL server. It is needed if the dump has no
+ * user accounts to replace them.
  */
 const CLOSE_ROOT = {
   MariaDB: `DROP USER IF EXISTS root@'127.0.0.1', root@'::1';
@@ -99,8 +99,9 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
 }
 
 /**
- * Decides which MySQL user accounts to include in the dump. For a local server, include all readable accounts, because
- * a restore replaces its whole data directory. A remote server keeps its accounts during a restore.
+ * Decides which MySQL user accounts to include in the dump. A local server needs all readable accounts in the dump,
+ * because a restore replaces its whole data directory. A remote server does not, because a restore leaves its accounts
+ * in place.
  */
 function accountsToDump(isAdmin: boolean, hasDirectory: boolean, database: string | undefined): 'all' | 'own' | 'none' {
   if (hasDirectory) return isAdmin ? 'all' : 'own'
@@ -114,7 +115,7 @@ function isSystemSchema(name: string): boolean {
 /** Returns the MySQL databases that have tables in the data directory, but are missing from the dump. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
   // MySQL encodes most special characters in folder names as @ and four hex digits. Letters such as ä have shorter
-  // codes, which are not decoded here.
+  // codes, which are not decoded here. So names are compared with every non-ASCII character replaced by `?`.
   const decode = (folder: string): string =>
     folder
       .replace(/@@@$/, '')
@@ -149,8 +150,8 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const source = parseVersion(settings['version'] ?? '')
     const target = yield* run(shell, SERVER_VERSION).map(parseVersion)
     const needsUpgrade = hasAccounts && source.series !== target.series
-    // A dump with user accounts can be loaded into a newer version only on MariaDB. MySQL cannot upgrade system tables
-    // that come from a dump.
+    // MySQL cannot upgrade system tables that come from a dump, and user accounts are stored in those tables. So only
+    // MariaDB can load a dump with accounts into a newer server version.
     const canUpgrade =
       target.product === 'MariaDB' && target.series.localeCompare(source.series, 'en', {numeric: true}) > 0
     if (source.product !== target.product || (needsUpgrade && !canUpgrade)) {

@@ -233,8 +233,8 @@ done
 fail "the server did not start: $(tail -n 2 "$PGHOST/log")"`
 
 /**
- * Shell script that loads the dumped PostgreSQL roles from stdin. It skips creating the superuser, who already exists,
- * and keeps that user's login enabled for the rest of the load.
+ * Shell script that loads the dumped PostgreSQL roles from stdin. It does not create the superuser, who already exists.
+ * The dump might disable the superuser's login, so the script enables it again for loading the databases.
  */
 export const LOAD_ROLES = `${SCRATCH}
 existing=$(sql -c "SELECT format('CREATE ROLE %I;', current_user)") || exit

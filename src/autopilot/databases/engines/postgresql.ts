@@ -228,8 +228,8 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     } else if (text === 'FROM stdin;') {
       if (isInSection) firstRow = line + 1
     } else if (text === '-- load via partition root') {
-      // PostgreSQL loads these rows through the parent of a partitioned table, so they may end up in another partition.
-      // Do not count them for this table.
+      // The dump loads the following rows through the parent of a partitioned table, so they may end up in a different
+      // partition. Do not count them, because the count might not match after a restore.
       table = undefined
     } else {
       const [, name, schema] = /^-- Data for Name: (.*); Type: TABLE DATA; Schema: (.*); Owner: /s.exec(text) ?? []
@@ -262,8 +262,8 @@ function blameDump(failed: Failure): Failure {
 }
 
 /**
- * Assigns a failure kind to a failed PostgreSQL script. A full disk or an unreachable host keeps its original kind,
- * because neither the dump nor the tools are at fault.
+ * Replaces the generic `task-failed` of a PostgreSQL script with the given failure kind. A full disk becomes
+ * `no-capacity` instead. Other failures, such as an unreachable host, are returned unchanged.
  */
 function reclassify(failed: Failure, kind: Failure['kind']): Failure {
   if (failed.kind !== 'task-failed') return failed

@@ -117,8 +117,8 @@ export function listedFrom(folder: SharedFolder, manifest: StoredManifest, mediu
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
   // Build an ID for the archive file, to distinguish a real copy from the same file seen through a second mount point.
-  // A real copy has a different nonce or ctime. On filesystems such as FAT, the ctime is too coarse for that, so
-  // include the disk ID too.
+  // A real copy has a different ctime, or a different random nonce in its manifest. On filesystems such as FAT, two
+  // copies can have the same coarse ctime, so include the disk ID there.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {

@@ -93,8 +93,8 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
     for await (const chunk of child.stdout) yield chunk as Buffer
     isDrained = true
   } catch (error) {
-    // Bun destroys the stdout of a program that it could not start. Defer this error, because the exit status has the
-    // real cause.
+    // If Bun cannot start a program, reading its stdout fails with an unhelpful error. Keep that error for later,
+    // because the exit status has the real cause.
     outputError = error as Error
   } finally {
     if (!isDrained) stop()

@@ -167,8 +167,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // Wrap the generator that reads the backup in a second one. `Readable.from` throws the consumer's errors into its
-  // source generator. Without the wrapper, they would be mistaken for read errors.
+  // `Readable.from` throws a consumer's errors into the generator that supplies the data. Give the consumer a wrapper
+  // generator, so that its errors are not mistaken for errors in reading the backup.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

@@ -51,8 +51,8 @@ interface Pending extends Draft, Checksums {
 
 /**
  * Prepares to store an archive. The new files end in `.part` until `commit`, so an existing backup with the same ID
- * stays intact until then. Fails with `refused` in a read-only run, and with the failures of `explain` if the folder
- * cannot be written.
+ * stays intact until then. Fails with `refused` in a read-only run. If the folder cannot be written, `explain`
+ * determines the failure.
  */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
   return safeTry(async function* () {
@@ -141,8 +141,8 @@ function uploadTo(context: UploadContext): Upload {
   }
 
   /**
-   * Marks a partly copied archive for deletion if its data is wrong or the disk is full. On a full disk, keeping it for
-   * a retry would only take space from other copies.
+   * Marks a partly copied archive for deletion if its data is wrong or the disk is full. Such archives are normally
+   * kept so that the copy can resume, but on a full disk that would take space from other copies.
    */
   function stopResumingAfter({kind}: Failure): void {
     if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
@@ -237,8 +237,8 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
     let fingerprint = fingerprintOf(folder, name)
     await drain(listing?.through(read()) ?? test())
     await listing?.end()
-    // If the file's size or ctime changed during verification, verify it again instead of failing. The file may have
-    // been modified, but a network share may also just update timestamps late.
+    // If the file's size or ctime changed during verification, verify it again instead of failing. A network share can
+    // update timestamps late, so the change does not prove that the file was modified.
     if (fingerprintOf(folder, name) !== fingerprint) {
       fingerprint = fingerprintOf(folder, name)
       await drain(test())

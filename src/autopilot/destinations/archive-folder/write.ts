@@ -88,8 +88,8 @@ function createOutput(at: ServiceFolder, {archive, folder}: Draft): Async<Output
 }
 
 /**
- * Reopens a partly copied archive to resume the copy. Its existing bytes are first compared with the original, because
- * the finished copy will be signed as authentic.
+ * Reopens a partly copied archive to resume the copy. Returns undefined unless the bytes copied so far match the
+ * original. Without this check, a tampered partial file would be completed and then signed as authentic.
  */
 function resumeOutput(at: ServiceFolder, {archive, folder}: Draft, source: ArchiveFile): Async<Output | undefined> {
   return safeTry(async function* () {

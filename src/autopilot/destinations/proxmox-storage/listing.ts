@@ -75,8 +75,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // The backup storage can depend on the guest's node, so it may be unknown for a deleted guest. For the primary
-    // destination, that is not an error.
+    // The choice of backup storage can depend on the node, and a deleted guest has no node. For the primary
+    // destination, continue without a storage in that case instead of failing.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
     return ok({
@@ -139,7 +139,8 @@ function listExpected(
 
 /**
  * Fails with `permission` if the deployed autopilot lacks the privileges to list the backups of a VMID. Proxmox VE
- * shows backups only to users with privileges on the guest. It removes those privileges when the guest is deleted.
+ * shows backups only to users with privileges on the guest. Deleting a guest removes those privileges, so its backups
+ * would seem to be gone.
  */
 function checkVisible({autopilot, reads, service}: StorageContext, storage: string, vmid: number): Async<void> {
   return safeTry(async function* () {

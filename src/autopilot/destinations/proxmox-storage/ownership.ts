@@ -42,8 +42,8 @@ export async function ownershipOf(
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
   // A backup belongs to this installation if its notes contain the ID of one of our runs. Do not trust the notes if the
-  // guest was deleted. Also do not trust them if that run already has a recorded backup: a run makes only one backup
-  // per storage, so the notes must have been copied.
+  // guest was deleted. Also do not trust them if that run already has a recorded backup. A run makes only one backup
+  // per storage, so a second backup with its ID must have copied notes.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -57,8 +57,9 @@ export async function ownershipOf(
 }
 
 /**
- * Returns a guest configuration to compare unknown backups with, to decide whether they belong to the service's guest.
- * The configuration comes from a known backup if possible, because the VMID might now belong to another guest.
+ * Returns the reference configuration of the service's guest. Backups of unknown origin are compared with it to see
+ * whether they are of that guest. The reference comes from the newest known backup if there is one, because the live
+ * guest with that VMID might be a different one by now.
  */
 async function referenceConfig(
   context: StorageContext,
@@ -77,8 +78,8 @@ async function compareConfigs(
 ): Promise<Ownership> {
   const {state} = context.autopilot
   const [type] = guestSelector(context.service)
-  // Cache the list of backups that belong to other guests, so that they are not checked again. The cache is discarded
-  // if the service's guest is replaced.
+  // Cache the list of backups that belong to other guests, so that they are not checked again. The list is valid only
+  // for the current guest, so it is discarded if the service's guest is replaced.
   const key = `foreign volumes ${context.name}`
   const identity = identityOf(type, reference)
   const stored = state.rootId(key) ?? identity

@@ -60,8 +60,8 @@ interface BackupRead {
 
 /**
  * Verifies a backup on a Proxmox storage. Usually this only checks its listing, because the API cannot read archives. A
- * `full` check also hashes the file over SSH if a checksum was recorded.
- * Damage is returned as a successful result, not as an error. Fails like `findVolume` and `checksumOfVolume`.
+ * `full` check also hashes the file over SSH if a checksum was recorded. A damaged backup gives the result `damaged`,
+ * which is not a failure. Returns the failures of `findVolume` and `checksumOfVolume`.
  */
 export function verifyBackup(context: StorageContext, receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
   return safeTry(async function* () {
@@ -80,7 +80,8 @@ export function verifyBackup(context: StorageContext, receipt: Receipt, depth: '
 
 /**
  * Opens a backup on a Proxmox storage. Reading it as a stream or archive file needs SSH, and is not possible on Proxmox
- * Backup Server. Fails with `check-failed` if the backup is missing or its listing shows damage, and like `findVolume`.
+ * Backup Server. Fails with `check-failed` if the backup is missing or its listing shows damage. Also returns the
+ * failures of `findVolume`.
  */
 export function openBackup(
   context: StorageContext,
@@ -207,8 +208,8 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
       sink(counted(chunks)),
     )
     if (read.isErr()) {
-      // If reading the archive failed, compute its checksum separately to see whether it was modified. A modified
-      // archive usually fails to decompress before the checksum is complete.
+      // If reading the archive failed, compute its checksum separately to see whether it was modified. The read itself
+      // gave no checksum: a modified archive usually causes a decompression error, which ends the read early.
       const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
       const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
       const isChanged = actual !== undefined && actual !== receipt.checksum

@@ -91,8 +91,8 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
 }
 
 /**
- * Deletes a damaged backup volume before it is replaced. Returns its ID if it cannot be deleted because it is protected
- * or the storage is immutable.
+ * Deletes a damaged backup volume before it is replaced. Returns the volume's ID if it has to stay, because it is
+ * protected or the storage is immutable.
  */
 function removeDamaged(context: StorageContext, damaged: Receipt | undefined): Async<string | undefined> {
   if (damaged === undefined) return okAsync(undefined)

@@ -26,8 +26,8 @@ export interface StorageContext extends Target {
 }
 
 /**
- * A complete Proxmox backup that has the service name in its notes. The notes are not proof of origin, because anyone
- * who may back up a guest can write them.
+ * A complete Proxmox backup whose notes name the service. It might still come from another tool or user, because anyone
+ * who is allowed to back up a guest can write such notes.
  */
 export interface MarkedVolume extends Backup {
   readonly run: string
@@ -58,7 +58,7 @@ export function isProxmoxStorage({destination: {backup, isPrimary}, service}: Ta
 
 /**
  * Returns the Proxmox storage for a service's backups at a destination. The service's own `storage` setting applies
- * only to the primary destination. Fails like `backupStorage`.
+ * only to the primary destination. Returns the failures of `backupStorage`.
  */
 export function storageOf(
   {destination, reads, service}: Pick<StorageContext, 'destination' | 'reads' | 'service'>,
@@ -69,8 +69,9 @@ export function storageOf(
 }
 
 /**
- * Returns the VMID that the guest had before a break-in. The recovery then finds backups by VMID, because the intruder
- * might have changed their notes. Returns undefined if there was no break-in, or if the storage is not immutable.
+ * During a recovery from a break-in, returns the VMID that the guest had before the break-in. Backups are then found by
+ * this VMID, because the intruder might have changed the notes that normally identify them. Returns undefined at other
+ * times, or if the storage is not immutable.
  */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
@@ -140,8 +141,9 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Identify a backup by its file name and notes, in order to detect two storages that mount the same network share. A
-  // real copy has different notes, because the notes include the storage name.
+  // Identify a backup by its file name and notes. If two storages mount the same network share, they list the same
+  // file, which must not count as two copies. A real copy has different notes, because the notes include the storage
+  // name.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
   // copy from the original.

@@ -22,7 +22,7 @@ type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
  * Runs the daily `restic check`: verifies the repository's structure, and reads the share of its data that is due. A
- * damaged repository is checked on every call instead of once a day. Fails like `check`.
+ * damaged repository is checked on every call instead of once a day. Returns the failures of `check`.
  * @param today in days since 1970
  */
 export function checkSlices(checked: CheckedRepository, today: number): Async<void> {
@@ -83,7 +83,8 @@ export function check(checked: CheckedRepository, data: Selection, isUrgent = fa
 
 /**
  * Verifies the files of a local repository whose ctime has changed since the last call, and returns the damaged ones.
- * The first call only records the current state. Fails with `task-failed` after a filesystem error, and like `repair`.
+ * The first call only records the current state. Fails with `task-failed` after a filesystem error. Also returns the
+ * failures of `repair`.
  */
 export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): Async<readonly StoredFile[]> {
   const {memory, repository} = checked
@@ -110,8 +111,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     // backup changes its snapshot's tags, and restic then replaces the snapshot file.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // Count damaged repository files as still present. An overwritten file has a new ctime, so the ctime test alone
-    // would treat it as deleted.
+    // To detect deleted repository files, count the files whose ctime predates the last scan, and compare that with the
+    // last scan's count. Include damaged files: an overwritten file has a new ctime, but was not deleted.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()

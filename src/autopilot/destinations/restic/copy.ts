@@ -17,9 +17,10 @@ export interface Copy {
 }
 
 /**
- * Copies a snapshot with `restic copy`, which preserves its signature, and returns the copy. Returns undefined if the
- * backup is not a restic snapshot, or if the credentials of the two repositories conflict. Fails with `config-invalid`
- * if both are the same repository, with `task-failed` if no copy appears, and like `Restic.run`.
+ * Copies a snapshot to another repository with `restic copy`, which preserves its signature, and returns the copy.
+ * Returns undefined if the backup is not a restic snapshot, or if the credentials of the two repositories conflict.
+ * Fails with `config-invalid` if the two repositories are the same, and with `task-failed` if no copy appears. Also
+ * returns the failures of `Restic.run`.
  */
 export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload): Async<Copy | undefined> {
   return safeTry(async function* () {
@@ -54,8 +55,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
 }
 
 /**
- * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip copying. This can happen
- * even if the snapshot has only some of the original's tags.
+ * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip copying. restic does so
+ * if the contents and time match, even if the snapshot has only some of the original's tags.
  */
 function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRecord): boolean {
   const hasOnlyKnownTags = tags.every((tag) => original.tags?.includes(tag))

@@ -45,9 +45,9 @@ const TAR_TYPES = new Map([
 ])
 
 /**
- * Runs `restic ls` and calls `onNode` for each entry. Returns the snapshot's own metadata. By default, the parent
- * directories of the backed-up paths are listed too. With `paths`, only those directories are read, and their parents
- * are omitted. Fails like `Restic.run`.
+ * Lists a snapshot with `restic ls`, calls `onNode` for each entry, and returns the snapshot's metadata. A full listing
+ * includes the parent directories of the backed-up paths. If `paths` is given, only those directories are listed,
+ * without their parents. Passes on the failures of `Restic.run`.
  */
 export function listNodes(
   restic: Restic,

@@ -79,9 +79,9 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
 }
 
 /**
- * Calls `onFile` for each file at or below a path in a restic snapshot. File contents and exact names come from `restic
- * dump`, and other metadata from `restic find`. Both list files in the same order. Passes on the failures of
- * `commands`. Fails like `sinkFailure` if their output is malformed or `onFile` throws.
+ * Calls `onFile` for each file at or below a path in a restic snapshot. It merges the output of two commands that list
+ * files in the same order: `restic dump` for contents and exact names, and `restic find` for other metadata. Passes on
+ * the failures of these commands. Malformed output and errors thrown by `onFile` are converted by `sinkFailure`.
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
   return safeTry(async function* () {
@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Advances through the output of `restic find` to the given path, and returns its entry. The entries before it are
-     * missing from `restic dump`, so they are passed to `onFile` without contents.
+     * Advances through the output of `restic find` to the given path, and returns its entry. Entries that are skipped
+     * on the way did not appear in the output of `restic dump`, so they are passed to `onFile` without contents.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {

@@ -71,8 +71,8 @@ export class RepositoryFolder {
   }
 
   /**
-   * False if the repository's disk is full or read-only. Restores must work even then, because Linux remounts a failing
-   * disk as read-only.
+   * False if the repository's disk is full or read-only. Restores must not require a writable disk: they are most
+   * needed when a disk is failing, and Linux remounts such a disk as read-only.
    */
   isWritable(): boolean {
     try {
@@ -84,8 +84,9 @@ export class RepositoryFolder {
   }
 
   /**
-   * Reserves disk space for `restic prune` by creating a filler file. Pruning fails on a full disk, because restic
-   * first has to write a lock and a new index. Errors are ignored, since the backup itself might still fit.
+   * Reserves disk space with a filler file, which can be deleted to let `restic prune` run on a full disk. Pruning
+   * needs free space for a lock and a new index. Errors are ignored, because a backup might still fit even if the
+   * filler file does not.
    */
   keepReserve(): void {
     this.#attempt('write to', () => {
@@ -181,8 +182,8 @@ export class RepositoryFolder {
       const checksum = await this.#withFile(file, (folder) => sha256Of(folder.read(file.id, {fromMedium: true})))
       return checksum !== undefined && checksum !== file.id
     } catch (error) {
-      // An I/O error, as from a bad sector, counts as damage. If the entire disk is gone instead, a later check of the
-      // mount detects that.
+      // An I/O error, for example from a bad sector, counts as damage to the file. A disconnected disk can cause the
+      // same error, but the caller detects that by checking that the disk is still mounted.
       if (codeOf(error) === 'EIO' || error instanceof UnexpectedEntry) return true
       if (codeOf(error) === 'ENOENT') return false
       throw error

@@ -72,8 +72,8 @@ export class Integrity {
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // Add the snapshot to the list of damaged snapshots. On a read-only disk this list cannot be saved, so all
-    // snapshots count as possibly damaged.
+    // Add the snapshot to the list of damaged snapshots. If a read-only disk prevents saving that list, only the
+    // repository as a whole is marked as damaged, which makes all its snapshots suspect.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
@@ -195,15 +195,16 @@ export class Integrity {
 
   /**
    * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` if it does not.
-   * @param damageCount the repository's damage counter when the upload started. If the counter has changed, a repair
-   * might have removed data that the snapshot needs.
+   * @param damageCount the repository's damage counter when the upload started. A higher count now means that damage
+   * was found during the upload, and its repair might have removed data that the snapshot needs.
    */
   confirmStored(id: string, damageCount: number): Async<void> {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Skip verifying the new snapshot if the remote repository is already known to be damaged, because a failed
-    // verification would discard the snapshot. `requireIntact` still reports the damage.
+    // If the remote repository is already known to be damaged, keep the new snapshot without verifying it. The existing
+    // damage could fail the verification, and the snapshot would then be discarded. `requireIntact` still reports the
+    // damage.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -230,8 +231,8 @@ export class Integrity {
   }
 
   /**
-   * Runs `restic check`, and then verifies any repository files that have changed. The check reads the stored data,
-   * because restic would otherwise miss damaged pack files. Repeated calls reuse its result.
+   * Runs `restic check`, and then verifies any repository files that have changed. `restic check` is told to read the
+   * stored data, because by default it does not detect damaged pack files. Repeated calls reuse its result.
    * @param depth `full` reads all data; `routine` reads only today's portion
    */
   #check(depth: 'full' | 'routine'): Async<void> {

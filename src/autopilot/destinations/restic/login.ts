@@ -144,8 +144,8 @@ function copyInside(folder: RepositoryFolder, password: string): void {
 }
 
 /**
- * True if a folder is a mount point. In that case, a password file stored beside the repository folder would end up on
- * a different disk.
+ * True if a folder is a mount point, which means that a file stored beside it, such as the repository's password file,
+ * is on a different disk.
  */
 function isMountPoint(folder: string): boolean {
   const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)

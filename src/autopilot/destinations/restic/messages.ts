@@ -40,8 +40,8 @@ export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repos
 export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
 
 /**
- * Matches `restic check` errors about a pack file whose contents do not match the index. Such a file can still have a
- * valid checksum.
+ * Matches `restic check` errors about a pack file whose contents do not match the repository's index. Verifying the
+ * file's checksum is not enough to detect this, because a forged pack can have a valid one.
  */
 const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
 

@@ -21,8 +21,8 @@ export interface OpenRepository {
 }
 
 /**
- * A wildcard that matches any repository ID. The `backup adopt` command stores it if the remote repository does not
- * exist yet. The first backup replaces it with the real ID.
+ * A wildcard that matches any repository ID. The `backup adopt` command stores the wildcard as the expected ID if the
+ * remote repository does not exist yet. The first backup replaces the wildcard with the real ID.
  */
 const ANY_REPOSITORY = ''
 
@@ -42,8 +42,8 @@ class Repositories {
 }
 
 /**
- * Locates a repository and, if it is local, checks that the expected disk is mounted. If not, fails in a way that
- * `isUnreachableFailure` recognizes.
+ * Returns the location of a restic repository. For a local repository, checks that the expected disk is mounted. A
+ * missing disk causes a failure that `isUnreachableFailure` recognizes.
  */
 export function locate(
   autopilot: Autopilot,
@@ -84,8 +84,8 @@ export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation)
 }
 
 /**
- * Accepts the disk or remote repository that is now at a destination's address, after the user has replaced the old
- * one. Fails like `adoptFolder` or `Restic.run`.
+ * Makes the autopilot use the disk or remote repository that is now at a destination's address, after the user has
+ * replaced the old one. Returns the failures of `adoptFolder` and `Restic.run`.
  */
 export function adoptRepository(autopilot: Autopilot, destination: DestinationSettings, address: string): Async<void> {
   return safeTry(async function* () {

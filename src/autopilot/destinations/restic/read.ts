@@ -53,7 +53,7 @@ export function payloadOf(reading: SnapshotRead): Payload {
 
 /**
  * Lists the files of a snapshot. For a tar stream, this reads all of its data. Fails with `check-failed` if the
- * snapshot is damaged, and like `Restic.run`.
+ * snapshot is damaged. Also returns the failures of `Restic.run`.
  */
 export function listFiles(reading: SnapshotRead, query?: FileQuery): Async<readonly FileEntry[]> {
   const {record, repository, service} = reading
@@ -117,8 +117,8 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // restic's error messages for a damaged backup vary by version. So treat any error as possible damage, unless it
-      // mentions the folder being restored to.
+      // restic's error messages for a damaged backup vary by version, so an unrecognized error might also mean damage.
+      // Rule that out only if the error names the folder being restored to.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is

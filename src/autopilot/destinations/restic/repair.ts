@@ -33,8 +33,8 @@ export interface CheckedRepository {
   /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
   /**
-   * A message saying that the repository will not be verified until the next backup. Set if so much data has changed
-   * that verifying it would delay the listing of backups.
+   * A message saying that verification of the repository is postponed until the next backup. Set if so much data has
+   * changed that verifying it now would keep a user waiting for the list of backups.
    */
   unread?: string | undefined
   /** True if this process has checked the repository, and the latest check found that all snapshots are complete. */
@@ -76,8 +76,8 @@ export function runCheck(
 }
 
 /**
- * Returns the size of a repository, in bytes. Fails with `task-failed` after a filesystem error, and like
- * `Restic.attempt`.
+ * Returns the size of a repository, in bytes. Fails with `task-failed` after a filesystem error. Also returns the
+ * failures of `Restic.attempt`.
  */
 export function storedBytes({cache, memory, repository}: CheckedRepository): Async<number> {
   const {folder, restic} = repository
@@ -92,7 +92,8 @@ export function storedBytes({cache, memory, repository}: CheckedRepository): Asy
 
 /**
  * Checks whether the repository's index has all the data that a snapshot needs. This reads only the index, the snapshot
- * and its directories, not the file contents. Fails like `Restic.run` if restic cannot tell.
+ * and its directories, not the file contents. If the check is inconclusive, returns restic's failure (see
+ * `Restic.run`).
  */
 export function completeness({cache, repository}: CheckedRepository, id: string): Async<Completeness> {
   return safeTry(async function* () {
@@ -130,7 +131,8 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
 /**
  * Removes damaged files from a local repository, so that later backups store that data again, and records the affected
  * snapshots. It never runs `restic repair snapshots`, which would remove the lost files from those snapshots for good.
- * Fails with `task-failed` for an immutable repository or after a filesystem error, and like `Restic.run`.
+ * Fails with `task-failed` for an immutable repository or after a filesystem error. Also returns the failures of
+ * `Restic.run`.
  */
 export function repair(
   checked: CheckedRepository,
@@ -160,8 +162,8 @@ export function canSalvage({restic}: Repository): Promise<boolean> {
 }
 
 /**
- * Runs `restic repair packs`, which saves the intact data of damaged packs and then deletes them. Fails like
- * `Restic.run`.
+ * Runs `restic repair packs`, which saves the intact data of damaged packs and then deletes them. Passes on the
+ * failures of `Restic.run`.
  * @param folder receives a copy of each pack
  */
 export function salvage({restic}: Repository, packs: readonly {readonly id: string}[], folder: string): Async<unknown> {
@@ -183,7 +185,7 @@ export function incompleteSnapshots(checked: CheckedRepository): Async<string[]>
 
 /**
  * Returns the IDs of the snapshots that have data in the damaged pack files. Does not change the repository. Returns an
- * empty list if restic cannot determine them. Fails like `Restic.attempt`.
+ * empty list if restic cannot determine them. Passes on the failures of `Restic.attempt`.
  */
 export function snapshotsUsing(repository: Repository, damaged: readonly StoredFile[]): Async<string[]> {
   return safeTry(async function* () {
@@ -192,8 +194,8 @@ export function snapshotsUsing(repository: Repository, damaged: readonly StoredF
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // A damaged pack file might contain the data of another pack, which misleads `restic find`. So discard the search
-    // result if it mentions a pack that is not on the damaged list.
+    // A damaged pack file might contain the data of another pack. `restic find` would then list the snapshots that use
+    // the other pack. So discard its result if it mentions a pack that is not on the damaged list.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

@@ -136,21 +136,21 @@ export class Repository {
   /**
    * Replaces the tags of a restic snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
    *
-   * The new snapshot is not verified, and anyone with write access to a local repository could have replaced it with a
-   * forgery. So the caller must record the expected signature with the new ID, for a later check.
+   * This does not verify the retagged snapshot, which someone with write access to a local repository could have
+   * forged. The caller must record the expected signature with the new ID, so that a later check can detect a forgery.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // Retagging creates a new snapshot. List the existing snapshots first, so that the new one is not confused with
-        // a damaged older copy that looks the same.
+        // Retagging creates a snapshot with a new ID, which must be found afterwards. Note the existing IDs first, so
+        // that a damaged older duplicate is not mistaken for the new snapshot.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
 
-        // Before restic 0.18, `restic tag` does not print the new snapshot ID. The command holds an exclusive lock, so
-        // the newest snapshot file must be the one that it wrote.
+        // Before restic 0.18, `restic tag` does not print the new snapshot ID, so take it from the name of the newest
+        // snapshot file. That file must be the right one, because `restic tag` locks out other writers.
         const files = yield* this.#snapshotFiles()
         const id = files?.has(record.id) === false ? newestFile(files) : undefined
         if (id !== undefined && filesBefore?.has(record.id) === true && !filesBefore.has(id)) {

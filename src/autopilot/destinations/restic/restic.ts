@@ -230,8 +230,8 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
   }
 
-  // Do not pass restic's output on until its first bytes arrive. Until then, the command can still be retried if the
-  // repository is locked.
+  // Wait for restic's first output before starting the consumer. If restic fails without output, for example because
+  // the repository is locked, the command can then still be retried.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
   async function* chunks(): AsyncGenerator<Uint8Array> {

@@ -149,8 +149,8 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 }
 
 /**
- * Signs the tags of a restic snapshot before it is uploaded. This signature cannot cover the snapshot's contents, so an
- * attacker could reuse it for another snapshot. `isContested` detects that.
+ * Signs the tags of a restic snapshot before it is uploaded. The snapshot's contents are not known yet, so the
+ * signature does not cover them, and an attacker could copy it to a forged snapshot. `isContested` detects such copies.
  */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
@@ -206,8 +206,8 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
   // `restic snapshots` sorts the paths by their bytes, but the stored snapshot has them in their original order.
   const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
   const fields = {hostname, paths: sorted, tags: tags.toSorted()}
-  // If a snapshot is signed before its upload, sign its time as a number, because restic may store the time in a
-  // different text format.
+  // If a snapshot is signed before its upload, sign its time as a number instead of as text. restic may store the time
+  // in a different text format, which would invalidate the signature.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
 }

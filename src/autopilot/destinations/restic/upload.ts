@@ -36,7 +36,7 @@ import {writeStream, writeTree, type Draft, type WriteContext} from './write.js'
 const KIB = 1024
 
 /**
- * Prepares an upload: checks the repository, and removes the leftovers of interrupted uploads. Fails like
+ * Prepares an upload: checks the repository, and removes the leftovers of interrupted uploads. Returns the failures of
  * `Integrity.prepareWrite` and `Restic.run`.
  */
 export function beginUpload(

@@ -89,10 +89,10 @@ interface BackupOutcome extends Outcome {
 }
 
 /**
- * Backs up local files by letting restic read them directly. As with tar, files that are deleted during the backup only
- * cause a warning. Fails with `not-found` if a path is missing, and like `Restic.run`.
- * @param parent ID of a signed snapshot to base the backup on. It must be trusted, because restic takes unchanged files
- * from it without reading them. By default, restic would use the newest snapshot, which could be forged.
+ * Backs up local files by letting restic read them directly. Files that are deleted during the backup only cause a
+ * warning. Fails with `not-found` if a configured path is missing. Also returns the failures of `Restic.run`.
+ * @param parent ID of a signed snapshot to base the backup on. It must be trusted, because restic reuses its data for
+ * unchanged files. By default, restic would use the newest snapshot, which could be forged.
  */
 export function writeTree(writing: WriteContext, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
@@ -104,8 +104,8 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
     let outcome = yield* backUp(writing, [...base, ...selection], options)
-    // restic also reports an incomplete backup if the parent snapshot has lost data. In that case, repeat the backup
-    // without a parent.
+    // One reason for restic to report an incomplete backup is damage to the parent snapshot that it was based on. If no
+    // deleted files explain the report, repeat the backup without a parent.
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)

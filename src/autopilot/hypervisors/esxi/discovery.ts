@@ -8,8 +8,8 @@ import {listVms, type Inventory} from './api/vms.js'
 import {testRunOf} from './restore/sandbox.js'
 
 /**
- * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails like any `Esxi`
- * request.
+ * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails if a request to
+ * the ESXi host fails.
  */
 export function discoverVms(host: EsxiHost, clock: Clock, signal: AbortSignal): Async<Inventory> {
   const session = new Session(host, clock)

@@ -21,8 +21,8 @@ export function findLimitations(context: Context): Async<readonly Limitation[]> 
 }
 
 /**
- * Guesses from the edition name whether the host has the free ESXi license, whose API is read-only. Only a write
- * attempt can confirm that, so jobs rely on the API's error instead.
+ * Guesses from the edition name whether the host has the free ESXi license, whose API is read-only. Jobs do not rely on
+ * this guess: they attempt the write, and handle the API's error.
  */
 async function hasFreeLicense(esxi: Esxi): Promise<boolean> {
   const read = await esxi.manager('licenseManager').andThen((manager) => esxi.properties(manager, ['licenses']))

@@ -20,8 +20,8 @@ export const SAVE_DEFINITION =
 interface Inventory {
   readonly uuid: string
   /**
-   * The files of a libvirt VM, in backup order. The definition, UEFI variables and TPM state are read first, because
-   * they are not covered by the disk snapshot and can keep changing.
+   * The files of a libvirt VM, in backup order. The definition, UEFI variables and TPM state come first. The disk
+   * snapshot does not cover them, so reading them early gives them less time to change.
    */
   readonly paths: readonly string[]
   readonly leftOut: readonly LeftOut[]
@@ -116,9 +116,9 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
     // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Passthrough devices cannot be backed up, and older homelab versions did not record them. So do not report them as
-  // newly excluded if the previous backup is from such a version. Those backups are recognized by their missing VM
-  // UUID.
+  // Passthrough devices are always left out of a backup, but older homelab versions did not record that. After a backup
+  // by such a version, the devices would wrongly look newly left out, so mark them as intended. Such a backup is
+  // recognized by its missing VM UUID.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

@@ -87,8 +87,8 @@ function readDisk(element: Element): Disk {
 }
 
 /**
- * Writes the full backing chain into a disk's XML element. libvirt then ignores the backing files named in the image
- * headers.
+ * Writes a disk's image and all its backing images into the disk's XML element. libvirt then uses this list instead of
+ * the backing files named in the image headers.
  */
 export function setImages(disk: Element, images: readonly Image[]): void {
   const driver = find(disk, 'driver') ?? append(disk, 'driver', {name: 'qemu'})

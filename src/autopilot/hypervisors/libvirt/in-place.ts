@@ -45,8 +45,8 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
           yield* checkOff(service, domain)
-          // Do not overwrite the VM's definition file during `--undo`. An interrupted undo may already have put the
-          // pre-restore definition there.
+          // During `--undo`, do not export the VM's current definition over an existing definition file. An interrupted
+          // undo may already have put the pre-restore definition in that file.
           if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
           return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
         }),
@@ -141,10 +141,10 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // On Unraid, allow the restore to write to this VM's folder in the share that holds VM disks. First check that the
+    // On Unraid, allow the restore to write to this VM's folder in the share that holds VM disks. Do so only if the
     // share exists, because it is missing while the array is stopped.
-    // Allowing the whole share would not work if the share is a symbolic link. A restore follows links only in the
-    // parents of an allowed folder.
+    // Allow the VM's folder rather than the whole share, because the share can be a symbolic link. A restore follows a
+    // link only if it is above the allowed folder.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1

@@ -137,7 +137,8 @@ export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBy
 
 /**
  * Restores a backup as a new, stopped VM. Its files are streamed into their final folder in one pass, and removed again
- * on failure. Fails with `check-failed` if the stored backup is damaged, and like `checkGuest` and `convertDefinition`.
+ * on failure. Fails with `check-failed` if the stored backup is damaged. Also returns the failures of `checkGuest` and
+ * `convertDefinition`.
  * @param run the run ID, if the VM is for a restore test
  */
 export function createGuest(host: LibvirtHost, guest: NewGuest, data: BackupData, run?: string): Async<Conversion> {

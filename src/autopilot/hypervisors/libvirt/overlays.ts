@@ -18,8 +18,8 @@ import {textAt} from './xml.js'
 const BACKUP_SUFFIX = '.homelab'
 const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 /**
- * Glob pattern for the qcow2 overlays that are created before updates. They disappear from later backups once they are
- * merged into their disks, and no data is lost by that.
+ * Glob pattern for the qcow2 overlays that are created before updates. These files disappear when they are merged into
+ * their disks, so their absence from a later backup must not count as data loss.
  */
 export const UPDATE_OVERLAYS = '*.homelab-????????-??????-????'
 
@@ -101,8 +101,9 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
 }
 
 /**
- * Returns the qcow2 overlays that the autopilot has added to a disk, followed by the image directly below them. It
- * stops at any snapshot made by the user, whose backing images must stay unchanged. Fails like `chainOf`.
+ * Returns the qcow2 overlays that the autopilot has added to a disk, followed by the image directly below them. The
+ * list ends at the first snapshot made by the user, because the images below that snapshot must stay unchanged. Passes
+ * on the failures of `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')

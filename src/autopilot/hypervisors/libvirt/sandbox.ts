@@ -106,8 +106,8 @@ function start(domain: Domain): Async<void> {
 }
 
 /**
- * Watches a test VM boot. If neither the guest agent nor the console responds, the test is inconclusive, because a VM
- * that is stuck in its boot loader also counts as running.
+ * Watches a test VM boot. If neither the guest agent nor the console responds, the test is inconclusive, because the
+ * state "running" does not prove a boot: the VM might be stuck in its boot loader.
  */
 function watch(domain: Domain, folder: string, {timing}: Autopilot, signal: AbortSignal): Async<string> {
   const args = [String(CONSOLE_LENGTH), `${folder}/${CONSOLE_LOG}`]

@@ -29,8 +29,8 @@ export class ArchiveCheck {
   update(chunk: Uint8Array): void {
     this.bytes += chunk.length
     for (const piece of this.#splitter.split(chunk)) {
-      // A full block outside of any file is the tar end-of-archive marker. The padding after a file is always shorter
-      // than a block.
+      // A full block outside of any file must be the tar end-of-archive marker. It cannot be the padding after a file,
+      // which is always shorter than a block.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue
       this.#continuesAfterEnd ||= this.#hasEnded

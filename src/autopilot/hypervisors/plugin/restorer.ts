@@ -48,8 +48,8 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       })
     }
 
-    // Restore a backup that is unsigned or came from elsewhere only if the user selected exactly that backup. A forged
-    // backup could define a guest that has access to its host.
+    // If a backup is unsigned or was made elsewhere, restore it only if the user selected it with --backup. It could be
+    // forged, and a forged guest configuration could give the guest access to its host.
     if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
       const reason =
         backup.from === undefined
@@ -96,8 +96,8 @@ export function restoreGuest(
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // If the temporary guest of an interrupted restore is gone, import the backup again. There is no way to tell
-    // whether that guest was renamed or deleted.
+    // If the temporary guest of an interrupted restore is gone, import the backup again. The guest might already have
+    // been renamed to its final name, but it might also have been deleted.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged

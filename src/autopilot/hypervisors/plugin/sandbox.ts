@@ -45,8 +45,8 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
 }
 
 /**
- * Returns the temporary guest of a restore test on a hypervisor plugin. A single plugin action disconnects the guest's
- * network and boots it, so that a plugin cannot boot it while it is still connected.
+ * Returns the temporary guest for a restore test on a host that is managed by a hypervisor plugin. Disconnecting the
+ * guest's network and booting it are one plugin action, so that the guest is never booted while connected.
  */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {

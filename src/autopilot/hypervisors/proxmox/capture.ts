@@ -74,9 +74,9 @@ export function reachableGuest(reads: ClusterReads, service: ServiceSettings): A
 }
 
 /**
- * Fails with `conflict` if a different guest now has the VMID of an earlier backup, judging by name and by UUID or MAC
- * addresses. Proxmox VE reuses the VMIDs of deleted guests, and the new guest's backups must not push out those of the
- * old one.
+ * Checks that a guest is still the one that an earlier backup was made of. Proxmox VE reuses the VMIDs of deleted
+ * guests, so backups of a new guest could make the old guest's backups expire. Fails with `conflict` if both the name
+ * and the identity (UUID or MAC addresses) have changed.
  */
 export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Guest, volume: string): Async<void> {
   return safeTry(async function* () {
@@ -110,8 +110,8 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // Two services cannot conflict over a guest if one of them finds no guest at all, for example because the name is
-  // ambiguous.
+  // There is no conflict if the lookup of the other service's guest fails, for example because several guests have that
+  // name.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} is now used by another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

@@ -14,9 +14,9 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The UID mapping is the only raw LXC option that a restore test keeps. Proxmox VE applies it while extracting the
- * files, so removing it would leave them with the wrong owners. Restores with an API token ignore the mapping
- * (pve-container, `create_vm`).
+ * The UID mapping is the only raw LXC option that a restore test keeps. Proxmox VE sets the owners of the restored
+ * files by this mapping, so the container needs it to access them. The exception is a restore with an API token, which
+ * ignores the mapping (pve-container, `create_vm`).
  */
 const ID_MAP = 'lxc.idmap'
 const DISK: Readonly<Record<GuestType, RegExp>> = {

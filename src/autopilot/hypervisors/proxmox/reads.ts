@@ -44,7 +44,7 @@ export class ClusterReads {
 
   /**
    * Finds the guest of a service. The first lookup asks for just that guest. Lookups of other guests share one cached
-   * list of the whole cluster. Fails like `GuestService.find`.
+   * list of the whole cluster. Returns the failures of `GuestService.find`.
    */
   guest(service: ServiceSettings): Async<Guest> {
     const {pve} = this

@@ -27,8 +27,9 @@ export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
 }
 
 /**
- * Restores a guest on a rebuilt cluster, and leaves it stopped. It first records which restore tasks already exist, so
- * that a retry after a kill can recognize its own task and resume. Fails with a `RestoreFailure`.
+ * Restores a guest on a rebuilt cluster, and leaves it stopped. It first records the existing Proxmox restore tasks. If
+ * the process is killed, a retry treats any additional task as its own, and resumes from there. Fails with a
+ * `RestoreFailure`.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
   const {context, options, pve, service, ssh, volume} = attempt

@@ -9,8 +9,8 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Returns the guests that cannot be restored because they need root access, and neither the API login nor SSH provides
- * it. If a guest's node is offline, tests root access on another node. Returns undefined if the cluster is unreachable.
+ * Returns the guests whose restore needs root access that neither the API login nor SSH provides. Access is tested on
+ * each guest's node, or on another node if that one is offline. Returns undefined if the cluster is unreachable.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,
@@ -22,8 +22,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // Skip guests that the deployed autopilot is not allowed to restore in place. The administrator restores those with
-    // their own login.
+    // If the autopilot runs in its own container on the cluster, skip the guests that it is not allowed to restore in
+    // place. Its access does not matter for those, because the administrator restores them with their own login.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)

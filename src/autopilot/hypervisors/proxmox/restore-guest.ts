@@ -71,7 +71,7 @@ export function planGuestRestore(
 
 /**
  * Returns the guest that an in-place restore would overwrite, or undefined if it was deleted. Fails with `refused` if
- * the backup was made under a different VMID, because another guest may have that VMID by now.
+ * that guest's VMID differs from the backup's, because the backup might then be of a different guest.
  */
 export function guestToOverwrite(
   pve: Pve,

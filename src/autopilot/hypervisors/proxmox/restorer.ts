@@ -33,7 +33,7 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   // Rewrites the error for a guest whose settings only root can restore. The default error suggests setting up SSH,
-  // which does not help if the autopilot runs in its own container.
+  // which does not help if the real obstacle is the `deploy.restore_as_root` setting.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -110,8 +110,8 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
 }
 
 /**
- * Returns a function that runs restore commands as root on a node, if the `deploy.restore_as_root` setting allows it.
- * Checking the setting first keeps a restore from failing after it has already stopped the guest.
+ * Returns a function that runs restore commands as root on a node. That function fails without contacting the node
+ * unless the `deploy.restore_as_root` setting allows root access.
  */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {
@@ -183,15 +183,15 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // If an older homelab version started this restore, the recorded backup ID might name a Proxmox volume that it
-    // already uploaded. Use that volume directly.
+    // If an older homelab version started this restore, the recorded backup ID might name the Proxmox volume to which
+    // that version uploaded the backup. Restore from that volume directly.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()
       const found = await pve.service(BackupInventoryService).find(progress.staged)
       if (found.isOk()) return ok({volume: progress.staged, isStaged: true})
-      // If the storage with the uploaded archive does not respond, fail instead of uploading again. The first upload
-      // may still be there, and would never be deleted.
+      // If the storage does not respond, the archive that an earlier attempt uploaded may still be on it. Fail instead
+      // of uploading again, because the earlier archive would then never be cleaned up.
       if (recovery !== undefined && found.error.kind !== 'not-found')
         return err<never, RestoreFailure>({...found.error, isPartial: true})
     }

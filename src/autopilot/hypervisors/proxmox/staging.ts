@@ -57,8 +57,8 @@ export interface StagingOptions {
   /** The node that must be able to access the uploaded archive. By default, any node will do. */
   readonly node?: string | undefined
   /**
-   * Called with the new volume's ID before the upload starts. The volume does not appear on the storage until the
-   * upload is complete.
+   * Called with the new volume's ID before the upload starts, so that an interrupted restore can find the volume later.
+   * The volume does not appear on the storage until the upload is complete.
    */
   onChosen?(volume: string): void
 }
@@ -72,9 +72,9 @@ export function checkUploadEnabled(autopilot: Autopilot, service: ServiceSetting
 }
 
 /**
- * Uploads a backup from another destination to a Proxmox storage, and returns its volume ID. The caller deletes it with
- * `unstage`. Fails with `not-supported` if the backup cannot be streamed, with `already-exists` if no file name is
- * free, and like `checkUploadEnabled`, `archiveNameOf` and `onNode`.
+ * Uploads a backup from another destination to a Proxmox storage, and returns its volume ID. The caller deletes the
+ * upload with `unstage`. Fails with `not-supported` if the backup cannot be streamed, and with `already-exists` if no
+ * file name is free. Also returns the failures of `checkUploadEnabled`, `archiveNameOf` and `onNode`.
  */
 export function stage(
   autopilot: Autopilot,

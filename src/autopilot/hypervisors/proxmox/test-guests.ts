@@ -83,8 +83,8 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Waits for the Proxmox tasks that are still restoring test guests. Such a task keeps running if the autopilot is
-   * killed, and its guest gets its tags only when the task ends.
+   * Waits for the Proxmox tasks that are still restoring test guests, for example after the autopilot was killed. Test
+   * guests are found by their tags, which they get only when the restore task ends.
    */
   private finishRestores(): Async<void> {
     const running = this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MAX_TASKS})
@@ -95,8 +95,8 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Checks before a restore test that SSH to the nodes works. Fails with `not-supported` instead of `unreachable`,
-   * because a retry rarely helps.
+   * Checks before a restore test that SSH to the nodes works. Fails with `not-supported` rather than `unreachable`, so
+   * that the test is not retried. A retry rarely fixes SSH access.
    */
   async checkSsh(purpose: string): Promise<Result<void, Failure>> {
     const checked = await this.inside.checkNodes()
@@ -137,7 +137,8 @@ export class TestGuests extends Service {
 
   /**
    * Restores a backup as a temporary guest for a restore test.
-   * @param silent true if the VM has no guest agent. A serial console is then added to the VM.
+   * @param silent true if the VM has no guest agent. The VM then gets a serial console, so that the test can watch it
+   * boot.
    */
   async restore(
     run: string,

@@ -88,8 +88,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If the stream's consumer failed midway, report its error. If it failed at the end of the stream, the data might
-    // have been truncated, so check for a read error first.
+    // If the stream's consumer failed midway, report its error. If it failed only after the stream ended, a failed read
+    // might have truncated its input, so a read error takes precedence.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

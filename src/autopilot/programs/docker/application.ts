@@ -96,7 +96,7 @@ const volumesSchema = z.array(
 
 /**
  * Returns the existing volumes that the Compose files name or the containers mount, including anonymous ones. Fails
- * like `Programs.run` if Docker fails, and with `unexpected` if its output cannot be parsed.
+ * with `unexpected` if Docker's output cannot be parsed. Also returns the failures of `Programs.run`.
  */
 export async function readVolumes(
   {containers, host, project}: Application,

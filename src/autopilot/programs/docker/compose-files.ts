@@ -102,8 +102,8 @@ function volumePaths(
     }
 
     const volumes = existing.filter(({options, path}) => options['type'] !== 'tmpfs' && !isExcluded(path))
-    // Check that device-backed volumes are mounted: Docker mounts them only while a container uses them. Bind-mounted
-    // volumes are always readable.
+    // Docker mounts a volume that has its own device only while a container uses it, so check that it is mounted now.
+    // Volumes that bind a host folder are always readable, and need no check.
     const devices = volumes.filter(
       ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
     )

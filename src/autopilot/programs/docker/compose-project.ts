@@ -226,8 +226,8 @@ const SYSTEM_PATHS = [
   '/var/lib/docker',
   '/var/lib/docker/containers',
   '/var/lib/docker/volumes',
-  // Unraid makes this script the entrypoint of containers that use Tailscale. The script is part of Unraid, and may not
-  // exist.
+  // Unraid mounts this script into containers that use Tailscale, as their entrypoint. It is not container data, so it
+  // does not matter if it is missing.
   '/usr/local/share/docker/tailscale_container_hook',
 ]
 

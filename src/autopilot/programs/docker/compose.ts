@@ -96,8 +96,9 @@ export async function locateProject(
     const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it now has another standard
-    // name, such as compose.yaml. A later check refuses to start the project if its mounts have changed.
+    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it was renamed to another
+    // standard name, such as compose.yaml. A wrong guess is caught later: the project is not started if its mounts have
+    // changed.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -194,8 +195,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Keep the recorded mounts of a Compose service that currently has no container. `docker compose down` might be in
-  // the middle of removing the project's containers.
+  // If a Compose service currently has no container, keep the mounts that were recorded for it earlier. The service
+  // might still be part of the project, because `docker compose down` removes containers one by one.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.
@@ -228,8 +229,8 @@ function notFound(paths: readonly string[], host: RemoteHost | undefined): Resul
 }
 
 /**
- * Returns the containers that Compose created for the services of a project, including stopped ones. Fails like
- * `listContainers`.
+ * Returns the containers that Compose created for the services of a project, including stopped ones. Passes on the
+ * failures of `listContainers`.
  */
 export async function containersOf(
   {host, name}: Pick<ComposeProject, 'host' | 'name'>,

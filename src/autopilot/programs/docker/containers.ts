@@ -65,8 +65,8 @@ const MEMBER_LABELS = ['project', 'service', 'oneoff'].map((name) => `${LABEL}.$
 const CREATOR_LABELS = ['oneoff', 'config-hash', 'image'].map((name) => `${LABEL}.${name}`)
 
 /**
- * Returns the containers of a host, including stopped ones, newest first. Fails like `Programs.run` if Docker fails,
- * and with `unexpected` if its output cannot be parsed.
+ * Returns the containers of a host, including stopped ones, newest first. Fails with `unexpected` if Docker's output
+ * cannot be parsed. Also returns the failures of `Programs.run`.
  * @param filters values for `docker ps --filter`
  */
 export async function listContainers(
@@ -79,8 +79,8 @@ export async function listContainers(
 }
 
 /**
- * A faster `listContainers` that does not detect finished one-off jobs, which would take several commands per exited
- * container. Fails like `listContainers`.
+ * A faster `listContainers`, with the same failures. It does not detect finished one-off jobs, because that takes
+ * several commands per exited container.
  */
 export async function inspectContainers(
   filters: readonly string[],

@@ -16,7 +16,8 @@ const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 
 /**
  * Fails with `conflict` if `docker compose up` would change a container's mounts or drop one of its variables. This can
- * happen if the container was started with shell variables, which Docker does not record in its labels.
+ * happen if the Compose files use variables from the shell that started the container, because Docker does not record
+ * those.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -50,8 +51,8 @@ function refusal({invocation, name}: ComposeProject, change: string): Failure {
 }
 
 /**
- * Lists the images and environment variables that would change if the containers were recreated. This happens when the
- * Compose files use a shell variable that no env file defines.
+ * Lists the images and environment variables that would change if the containers were recreated. They can change if the
+ * Compose files use a variable that was set only in the user's shell, and not in an env file.
  */
 function lostVariables(
   project: ComposeProject,
@@ -88,8 +89,8 @@ function lostVariables(
 }
 
 /**
- * Finds the variables that Compose files use but no env file defines. The result is keyed by where a variable is used:
- * `SERVICE` for the image name, or `SERVICE KEY` for an environment entry.
+ * Finds the variables that Compose files use but no env file defines. Each result key says where a variable is used:
+ * `SERVICE` for a Compose service's image name, or `SERVICE KEY` for its environment entry KEY.
  */
 function undefinedVariables(
   {host, invocation}: ComposeProject,

@@ -47,7 +47,8 @@ type Probe = (path: string) => string
 
 /**
  * Reads the options of past Docker Compose commands from container labels, newest first. One project can have several
- * sets of options, because Compose recreates and relabels only the containers that changed. Fails like `Programs.run`.
+ * sets of options, because Compose recreates and relabels only the containers that changed. Returns the failures of
+ * `Programs.run`.
  * @param containers all containers of the host, newest first
  */
 export function labeledInvocations(
@@ -90,8 +91,8 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
 
     const labeled = resolveList(fileList, locate, isFile)
     // A container's label can name a Compose file that has since been renamed, often from docker-compose.yml to
-    // compose.yaml. So if the label has only default file names and one file is gone, search the folder for default
-    // names.
+    // compose.yaml. So if the label lists only Compose's default file names and one of those files is gone, use the
+    // files with default names that the folder has now.
     const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
     const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
     // The list of env files in the container's label can be wrong. It might include a default `.env` file that does not
@@ -130,8 +131,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a container that manages Docker, such as Portainer. Compose files inside any other container are not
- * trusted, because the autopilot would run them as root.
+ * True for a container that manages Docker, such as Portainer. Only such containers are searched for Compose files. The
+ * autopilot runs these files as root, so an ordinary container could use one to take over the host.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>

@@ -35,9 +35,9 @@ for id; do
 done`
 
 /**
- * Returns the IDs of containers that are finished one-shot jobs, as opposed to stopped servers. A job has exited by
- * itself with code 0 within an hour, and publishes no port. A container that runs the default command of an image with
- * an exposed port counts as a server. Fails like `Programs.run`.
+ * Returns the IDs of containers that are finished one-shot jobs, as opposed to stopped servers. A container counts as a
+ * job if it exited by itself with code 0 within an hour of starting, and publishes no port. It never counts as a job if
+ * it runs the default command of an image that exposes a port. Returns the failures of `Programs.run`.
  */
 export function finishedJobs(
   containers: readonly Container[],

@@ -10,7 +10,7 @@ const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'ru
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
- * Fails like `readApplication`, and with `task-failed` if Docker cannot stop one.
+ * Fails with `task-failed` if Docker cannot stop one. Also returns the failures of `readApplication`.
  */
 export function stopApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {

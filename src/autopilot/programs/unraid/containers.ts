@@ -108,8 +108,8 @@ export function recreateContainer(
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
-    // After a failed recreation, point the tag back to the image that the container runs. Otherwise, the next edit in
-    // Unraid's web interface would install the new image without any health check.
+    // If the container was not recreated with the new image, point the image tag back to the image that it still runs.
+    // Without this, the next edit in Unraid's web interface would install the new image without any health check.
     if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
@@ -179,8 +179,8 @@ function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Con
 }
 
 /**
- * Returns the containers that share the network of the container `owner`. Docker refers to `owner` by an ID that
- * changes when it is recreated, so the Unraid templates are searched too.
+ * Returns the containers that share the network of the container `owner`. If `owner` was recreated, they still refer to
+ * its old Docker ID. Such containers are found through their Unraid templates, which refer to `owner` by name.
  */
 function networkUsers(
   server: Server,

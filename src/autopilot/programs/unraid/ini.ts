@@ -1,8 +1,9 @@
 export type IniSection = ReadonlyMap<string, string>
 
 /**
- * Parses the state and settings files of Unraid: `key="value"` lines, and sections such as `["disk1"]`. Keys before the first
- * section are in the section ''. General INI parsers would split the name of a pool at its dots. Values are made printable.
+ * Parses the state and settings files of Unraid: `key="value"` lines, and sections such as `["disk1"]`. Keys before the
+ * first section are in the section ''. Values are made printable. An INI library is not used, because it would treat
+ * dots in a pool's name as nested sections.
  */
 export function parseIni(text: string): ReadonlyMap<string, IniSection> {
   let section = new Map<string, string>()

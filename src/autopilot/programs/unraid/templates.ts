@@ -95,8 +95,8 @@ export function templateDrift(
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`
-    // Search the whole Unraid template, because its `ExtraParams` field can also define mounts. Compare only mounts
-    // below /mnt, because Unraid adds some others automatically.
+    // Look for the mount in the whole text of the Unraid template, because its `ExtraParams` field can also define
+    // mounts. Report only missing mounts below /mnt, because Unraid adds some others that are not in the template.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
     if (!isMentioned && source.startsWith('/mnt/')) return `the Unraid template of ${name} does not mount ${source}`
   }

@@ -52,8 +52,8 @@ function withItemsOf(kind: string, settings: Settings, others: Settings, positio
     if (kind !== 'firewall' || type === 'option' || type === 'alias') return value
     const item = decodeItem(value)
     const identify = type === 'ipset' ? memberAddress : ruleText
-    // A firewall rule is first added as disabled, and then enabled. If an earlier attempt was killed in between,
-    // recognize the disabled rule so that it is not added twice.
+    // Restoring a firewall rule takes two steps: it is added as disabled, and then enabled. A killed recovery can leave
+    // the rule disabled. Treat that as the same rule, so that it is not added twice.
     const unfinished = position === 'first' && type !== 'ipset' ? item.rows.map((row) => ({...row, enable: '0'})) : []
     const known = new Set([...item.rows, ...unfinished].map((row) => identify(row)))
     const added = decodeItem(other).rows.filter((row) => !known.has(identify(row)))

@@ -20,8 +20,8 @@ export interface Host {
 export interface MissingResource {
   readonly reason: string
   /**
-   * True if the missing device or file stays in the recovered guest's configuration. This applies if its config line is
-   * harmless, or cannot be removed separately.
+   * True if the recovered guest keeps the config line that refers to a missing device or file. The line is kept if it
+   * is harmless, or if it cannot be removed on its own.
    */
   readonly isKept?: boolean
 }
@@ -118,8 +118,8 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
     return isPresent ? undefined : {reason: `this node has no PCI device for the resource mapping ${mapping}`}
   }
 
-  // A guest's saved configuration identifies a PCI device only by its address. On new hardware, a different device may
-  // have that address. So do not pass the device through if the node itself may need it.
+  // A guest's saved configuration identifies a PCI device only by its address. On new hardware, that address might
+  // belong to a device that the node itself needs, such as its disk controller. Do not pass such a device through.
   for (const address of addresses.split(';')) {
     const devices = pciDevices(address, host)
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}

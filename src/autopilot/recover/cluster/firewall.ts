@@ -100,8 +100,8 @@ function lockOutRisk(
 }
 
 /**
- * True if a firewall rule could block the web interface or SSH. The rule's source address is ignored, because addresses
- * have probably changed in the new cluster.
+ * True if a backed-up firewall rule could block the web interface or SSH. A rule counts even if it is limited to
+ * certain source addresses, because addresses have probably changed in the new cluster.
  */
 function canBlockAccess(rule: Row): boolean {
   const {action, enable, macro, proto = 'tcp', type} = rule

@@ -131,8 +131,8 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
     if (guest === undefined) return ok(undefined)
     const config = yield* reader.object(`${guestPath(guest)}/config`)
-    // The VMID may be taken by an unfinished restore of this very guest. Proxmox VE keeps a restore task running even
-    // if the recovery that started it was killed.
+    // The guest that occupies the VMID might be an unfinished restore from an earlier recovery. Proxmox VE keeps a
+    // restore task running even if the recovery that started it was killed.
     const isRestoring = guest.type === saved.type && isPlaceholder(config)
     const isSame = isRestoring || (guest.type === saved.type && isSameGuest(saved.type, valuesOf(saved), config))
     return ok({guest, isRestoring, isSame})

@@ -158,8 +158,8 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
 }
 
 /**
- * Replaces the old node names in a resource mapping with the names of the new nodes. Only PCI mappings can have several
- * entries for one node.
+ * Replaces the old node names in a resource mapping with the new ones. If several old nodes become one new node, only
+ * one of their entries is kept. A PCI mapping keeps one entry per device address.
  */
 function withMappedEntries(resource: SavedResource, nodes: NodeMap): SavedResource {
   const entries = new Map<string, string>()

@@ -70,8 +70,8 @@ export interface ClusterPlan {
    */
   readonly before: readonly Desired[]
   /**
-   * Returns the cluster settings to restore after the guests, because they refer to guests. Takes the VMIDs of all
-   * restored guests.
+   * Returns the cluster settings that refer to guests, and so must be restored after the guests.
+   * @param restored the VMIDs of all restored guests
    */
   after(restored: readonly number[]): {readonly desired: readonly Desired[]; readonly manual: readonly Note[]}
 }

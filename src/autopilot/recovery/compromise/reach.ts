@@ -57,8 +57,8 @@ export class BypassFinder {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // If a destination's address points to this machine but the config file places it at another site, assume that the
-    // address is a tunnel.
+    // An address on this machine might be a tunnel to a remote server. Assume that it is if the config file says that
+    // the destination is at another site.
     const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
@@ -98,8 +98,8 @@ export class BypassFinder {
     if (other !== undefined)
       return {reason: `the login for the destination ${other.name} also gives access to the server that hosts ${name}`}
 
-    // The backup server could be running in one of the cluster's guests. That cannot be ruled out, because the API does
-    // not report the addresses of most guests.
+    // Unless the backup server is known to be elsewhere, assume that it might run in a guest. Comparing addresses
+    // cannot rule that out, because the API does not report the addresses of most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
       reason: `the destination ${name} may be hosted on ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its "place" key`,

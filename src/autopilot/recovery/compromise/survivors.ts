@@ -67,8 +67,9 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Collect the backup destinations to suggest for `recovery-kit --destination`. Include local folders, because their
-  // recovery kits can contain the config file, which says how to reach the backup server.
+  // Collect the destinations to suggest for `recovery-kit --destination`. Include local folders, although an attacker
+  // could erase them: a recovery kit printed from one can contain the config file, which says how to reach the backup
+  // server.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -85,8 +86,8 @@ export async function survivorsOfCompromise(
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
     )
-    // If a service's backups are now turned off, `autopilot recover` skips it. Its old backups still count as
-    // recoverable, because `backup restore` finds them.
+    // Backups count as recoverable even if backups have since been turned off for their service. `autopilot recover`
+    // skips such a service, but `backup restore` still finds its backups.
     if (opening.some(({targets}) => !target.service.backup || (targets?.includes(target.name) ?? true)))
       return undefined
     if (opening[0] !== undefined)
@@ -162,8 +163,8 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns a destination's backups on disconnected disks, which an attacker cannot reach. One comes from the most
- * recently used disk, if it is offline, and one from the other disks in the rotation.
+ * Returns a destination's backups on disconnected disks, which an attacker cannot reach. Returns at most two: one from
+ * the most recently used disk, if it is offline, and one from the other disks in the rotation.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot

@@ -59,8 +59,8 @@ export function checkNames(
     }
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
-    // Accept a Compose project that has moved to another folder, if the config file selects it by name. Portainer moves
-    // a stack to a new folder with each version.
+    // If the config file selects the Compose project by name, accept it in any folder, even if the backup recorded a
+    // different one. Portainer, for example, moves a project to a new folder with each version.
     const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))

@@ -10,8 +10,8 @@ import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
 
 /**
- * Creates any of an application's Docker volumes and networks that are missing on the host. Fails like the `post` and
- * `docker` functions.
+ * Creates any of an application's Docker volumes and networks that are missing on the host. Returns the failures of the
+ * `post` and `docker` functions.
  */
 export function createResources(
   {networks}: ApplicationRecord,
@@ -51,7 +51,7 @@ export function membersOf(record: ApplicationRecord, {host, programs}: Docker): 
 /**
  * Recreates an application's containers exactly as the backup recorded them, without starting them. Returns warnings.
  * Compose is not used, because it would take whichever image a tag points to now, create new anonymous volumes, and
- * lack the original shell variables. Fails like `post` and `docker`.
+ * lack the original shell variables. Returns the failures of `post` and `docker`.
  * @param images the ID on this host for each recorded image ID
  */
 export function recreateContainers(
@@ -96,8 +96,8 @@ export function isOutdated(
 }
 
 /**
- * Removes a container, but keeps its volumes. A container created with `docker run` is only renamed, because there is
- * no Compose file to recreate it from.
+ * Removes a container, but keeps its volumes. A container created with `docker run` is only renamed, because without a
+ * Compose file, removing it would lose its settings for good.
  */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])

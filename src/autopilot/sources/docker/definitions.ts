@@ -50,8 +50,8 @@ export function docker(args: readonly string[], {host, programs}: Docker): Async
 }
 
 /**
- * Returns the definitions needed to recreate containers, in the same order. They contain no container IDs. Fails like
- * `inspect`.
+ * Returns the definitions needed to recreate the given containers, in the order of `containers`. The definitions
+ * contain no container IDs. Passes on the failures of `inspect`.
  */
 export function readDefinitions(containers: readonly Container[], daemon: Docker): Async<Definition[]> {
   return safeTry(async function* () {
@@ -85,8 +85,8 @@ function definitionOf(inspected: Inspected, container: Container, nameOf: (id: s
   return {
     config: defined({
       ...config,
-      // Docker sets the host name and exposed ports itself, and rejects them for a container that joins the network of
-      // another one.
+      // Omit the host name if Docker generated it. If the container joins another container's network, omit both the
+      // host name and the exposed ports, because Docker would reject them.
       Hostname: isJoined || config.Hostname === shortId ? undefined : config.Hostname,
       ExposedPorts: isJoined ? undefined : config['ExposedPorts'],
     }),

@@ -130,8 +130,8 @@ async function imageOf({image: id, imageName: name}: Container, daemon: Docker):
   const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
   const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
   const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
-  // Put the digest from the image's original registry first. The other digests might belong to local image names that
-  // an update created, which cannot be pulled.
+  // List the digests under the image's own name first, because they can be pulled from its registry. Other digests
+  // might belong to local image names that an update created.
   const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
   const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
   const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))

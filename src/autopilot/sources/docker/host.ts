@@ -43,8 +43,8 @@ export function isBindVolume({options}: RecordedVolume): boolean {
 }
 
 /**
- * Looks up the backup's Docker volumes on a host, in the same order. Their paths can differ from the backup if Docker's
- * root folder has moved. Fails like `Programs.run`.
+ * Looks up each of the backup's Docker volumes on a host, and keeps their order. A volume's path can differ from the
+ * one in the backup if Docker's root folder has moved. Passes on the failures of `Programs.run`.
  */
 export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Async<HostVolume[]> {
   return safeTry(async function* () {
@@ -66,7 +66,8 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Asy
 
 /**
  * Inspects paths on a host before a restore. For each, returns its real path, whether it has contents, and whether a
- * `.homelab-restore` file allows overwriting it. The paths do not have to exist. Fails like `Programs.run`.
+ * `.homelab-restore` file allows overwriting it. The paths do not have to exist. Passes on the failures of
+ * `Programs.run`.
  */
 export function inspectPaths(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
   return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
@@ -78,7 +79,7 @@ export function inspectPaths(paths: readonly string[], {host, programs}: Docker)
 }
 
 /**
- * Maps the paths in a backup to their current locations on a host. Fails like `Programs.run`.
+ * Maps the paths in a backup to their current locations on a host. Passes on the failures of `Programs.run`.
  * @param volumes the result of `locateVolumes`
  */
 export function locateTargets(

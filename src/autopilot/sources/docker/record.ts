@@ -13,8 +13,8 @@ export const RECORD_FILE = 'application.json'
 const MAX_RECORD_BYTES = 32 * 2 ** 20
 
 /**
- * Shell script that prints a metadata file unless it is a symbolic link, so that a backup cannot make the autopilot
- * read a file of the host.
+ * Shell script that prints a metadata file from a backup. It skips symbolic links, because a malicious backup could use
+ * one to make the autopilot read any file on the host.
  */
 const PRINT = `if [ -f "$1/$2" ] && [ ! -L "$1" ] && [ ! -L "$1/$2" ]; then cat -- "$1/$2"; fi`
 
@@ -160,8 +160,8 @@ export function readRecord(metadata: Metadata, programs: Programs): Async<Applic
 }
 
 /**
- * Returns the text of a file in the metadata of a backup, or an empty string if there is no such file. Fails like
- * `Programs.run`.
+ * Returns the text of a file in the metadata of a backup, or an empty string if there is no such file. Returns the
+ * failures of `Programs.run`.
  */
 export function readMetadataFile({folder, host}: Metadata, file: string, programs: Programs): Async<string> {
   const program = {command: 'sh', args: ['-c', PRINT, 'sh', folder, file], host}

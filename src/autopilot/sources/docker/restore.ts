@@ -256,8 +256,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // Also allow the restore to write to the paths that the service's existing containers mount. The service's regular
-    // list of backup paths cannot be computed if one of its volumes or folders is missing.
+    // Also allow the restore to write to the paths that the service's existing containers mount. This is needed when
+    // one of the service's volumes or folders is missing, because its list of backup paths is then empty.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]

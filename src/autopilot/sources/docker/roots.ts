@@ -8,8 +8,8 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * A restore skips or refuses to overwrite some paths. Creating the file `PATH.homelab-restore` allows it to overwrite
- * PATH anyway. The restore also creates this file itself, so that a retry can finish a half-restored path.
+ * Suffix of the file that allows a restore to overwrite a protected path: `PATH.homelab-restore` unlocks PATH. The user
+ * can create this file. A running restore also creates it, so that a retry can overwrite a half-restored path.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -56,8 +56,8 @@ export interface HostState {
   readonly targets: ReadonlyMap<string, Target>
   readonly neighbors: readonly Neighbor[]
   /**
-   * The paths that belong to the application according to the config file and the host. A path is not trusted just
-   * because it appears in the backup.
+   * The paths that belong to the application according to the config file and the host. The backup's own list of paths
+   * is not trusted, because a backup could be forged.
    */
   readonly trusted: readonly string[]
   /** The absolute paths in the `exclude` setting of the service. */

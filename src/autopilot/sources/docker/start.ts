@@ -28,8 +28,8 @@ export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**
-   * False if the backup is too old to include Docker metadata. In that case, `record` describes the containers as they
-   * were just before the restore.
+   * False if the backup was made before backups included Docker metadata. In that case, `record` describes the
+   * containers as they were just before the restore.
    */
   readonly isRecorded: boolean
   /** Maps each image ID in the backup to the ID on this host. Images that must be rebuilt are not included. */
@@ -41,7 +41,7 @@ export interface RestoredApplication {
 
 /**
  * Creates and starts the containers of a restored application, waits until they work, and returns warnings. Fails with
- * `task-failed` if a container does not start or stay healthy, and like `Programs.run`.
+ * `task-failed` if a container does not start or stay healthy. Also returns the failures of `Programs.run`.
  */
 export function startApplication(restoring: RestoredApplication, daemon: Docker): Async<string[]> {
   const {isRecorded, record, service} = restoring
@@ -68,8 +68,8 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
     // Start the containers that `compose up` skips: those created without Compose, and those in inactive Compose
-    // profiles. If a service without Compose was stopped at backup time, start it anyway, because a pre-backup hook
-    // might have stopped it.
+    // profiles. Normally, start only those that were running at backup time. If the service does not use Compose and
+    // none was running, start them all, because a pre-backup hook might have stopped them.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}

@@ -73,7 +73,7 @@ interface Host {
 
 /**
  * Reads the first bytes of files. The result for a file is undefined if it is gone, or if the host cannot decompress
- * it. Fails like `Programs.run`.
+ * it. Passes on the failures of `Programs.run`.
  */
 export function identify(paths: readonly string[], where: Host): Async<(Contents | undefined)[]> {
   const calls = paths.map((path) => [path])
@@ -93,7 +93,7 @@ export interface DumpToCheck {
 
 /**
  * Reads database dumps to the end, and returns an error message for each damaged one. The messages never quote a dump's
- * contents. Fails like `Programs.run`.
+ * contents. Passes on the failures of `Programs.run`.
  */
 export function findDamage(dumps: readonly DumpToCheck[], where: Host): Async<(string | undefined)[]> {
   const calls = dumps.map(({contents, path}) => [path, contents.format?.name ?? 'unknown'])

@@ -59,8 +59,8 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
 }
 
 /**
- * Infers how regularly a database dump was written, using backups from older homelab versions. Those versions did not
- * mark files as dumps. They only recorded a problem if the pre-backup hook failed to write a dump.
+ * Infers how regularly a database dump was written, for backups from older homelab versions that did not record this.
+ * The inference uses the file's name, and any recorded failures of the pre-backup hook to write the file.
  */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
@@ -160,8 +160,8 @@ function writtenDump(
 function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
-  // A missing dump with a date in its name is normal, because scripts delete old ones. A dump with a fixed name should
-  // always exist.
+  // A missing dump counts as overdue only if it has a fixed file name. Dumps with a date in their name are expected to
+  // disappear, because scripts delete old ones.
   const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
   const isCoincidence = writes < WRITES_TO_CONFIRM && (newest === undefined || isOverdue || !hasDumpName(name))
   if (writes === 0 || isCoincidence) return undefined

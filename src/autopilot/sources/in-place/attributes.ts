@@ -22,7 +22,7 @@ export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): bool
 
 /**
  * Sets the owner, mode and modification time of each restored file. As with tar, owners are restored only when running
- * as root. Fails like `runCommand`.
+ * as root. Returns the failures of `runCommand`.
  */
 export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): Async<void> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
@@ -55,9 +55,9 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
 }
 
 /**
- * Restores the ACLs and extended attributes of files whose contents did not need restoring. The attributes are copied
- * from empty temporary files, so the host needs neither setfacl nor setfattr. Returns warnings. Fails like
- * `runCommand`.
+ * Restores the ACLs and extended attributes of files whose contents did not need restoring. The attributes are first
+ * unpacked onto empty temporary files and then copied from there, so the host needs neither setfacl nor setfattr.
+ * Returns warnings, or the failures of `runCommand`.
  */
 export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])

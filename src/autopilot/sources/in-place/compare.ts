@@ -34,8 +34,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const inodeOfGroup = new Map<string, string>()
 
   /**
-   * True if a file has the same hard links on the host as in the backup. Considers only links to files that have
-   * already been compared.
+   * True if a file has the same hard links on the host as in the backup. Only links to files from earlier calls are
+   * considered.
    */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path

@@ -55,8 +55,8 @@ export interface BackupSource {
 }
 
 /**
- * Passes a new private folder on a host to `use`, and deletes it afterwards. Fails like `runCommand`, or with the
- * failure of `use`.
+ * Passes a new private folder on a host to `use`, and deletes the folder afterwards. Returns the failures of
+ * `runCommand` and `use`.
  */
 export function withHostFolder<T>(host: Host, service: string, use: (folder: string) => Async<T>): Async<T> {
   const name = `homelab-restore-${encodeURIComponent(service)}`

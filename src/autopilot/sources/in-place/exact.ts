@@ -36,9 +36,9 @@ export function checkRestore({placement: {tree}, site}: Pick<ExactRestore, 'plac
 }
 
 /**
- * Makes the restored paths match the backup exactly, and returns warnings. Changed files are first extracted to a
- * staging folder and then renamed, so that a killed restore leaves no incomplete file. Fails like `compare`, `stage`
- * and `runCommand`.
+ * Makes the restored paths match the backup exactly, and returns warnings. Changed files are extracted to a temporary
+ * folder and then moved into place, so that a killed restore leaves no incomplete file. Passes on the failures of
+ * `compare`, `stage` and `runCommand`.
  */
 export function restoreExactly(restore: ExactRestore): Async<string[]> {
   const {id, placement, site, source, time} = restore

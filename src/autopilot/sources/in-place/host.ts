@@ -26,8 +26,8 @@ interface Command {
 }
 
 /**
- * Quotes a file name for a shell script. Scripts are used because, unlike the arguments that Node passes to a program,
- * they can contain names that are not UTF-8.
+ * Quotes a file name for a shell script. File names are passed in scripts because they might not be valid UTF-8, and
+ * Node can pass only UTF-8 as program arguments.
  */
 export function quote(name: ByteString): string {
   return `'${name.replaceAll("'", String.raw`'\''`)}'`

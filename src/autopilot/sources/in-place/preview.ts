@@ -4,7 +4,7 @@ import type {RestorePlan, RestoreRequest} from '../../catalog/restorer.js'
 import type {Context} from './steps.js'
 
 /**
- * Adds the containers to stop and the paths to replace to the plan of a restore in place. Fails like
+ * Extends the plan of an in-place restore with the containers to stop and the paths to replace. Returns the failures of
  * `ServiceFiles.previewRestore`.
  */
 export function withPreview(

@@ -25,8 +25,8 @@ export interface Outcome {
 }
 
 /**
- * Counts the files that a restore has moved aside, per folder. Missing and empty folders are omitted. Fails like
- * `runCommand`.
+ * Counts the files that a restore has moved aside, per folder. Missing and empty folders are omitted. Passes on the
+ * failures of `runCommand`.
  */
 export function countDisplaced(host: Host, stores: readonly ByteString[]): Async<Displaced[]> {
   if (stores.length === 0) return okAsync([])

@@ -40,8 +40,8 @@ const DISCARD = `discard() {
 }`
 
 /**
- * Returns the name of the folder in which a restore prepares a service's files. The name is fixed, so that the next
- * restore can clean up after a killed one.
+ * Returns the name of the temporary folder into which a restore extracts a service's files. The name is always the
+ * same, so that the next restore can find and delete the folder if this one is killed.
  */
 function stagingName({service}: RestoreSite): string {
   return `incoming-${encodeURIComponent(service)}`
@@ -98,7 +98,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Asy
 /**
  * Extracts the changed files from a backup into private temporary folders on their target filesystems, and returns each
  * file's temporary path. The folders are new, so symbolic links in the live data cannot redirect the writes. Fails if
- * the backup cannot be read, or like `runCommand`.
+ * the backup cannot be read. Also returns the failures of `runCommand`.
  */
 export function stage(
   site: RestoreSite,
@@ -117,8 +117,8 @@ export function stage(
 
   const extractedPath = (path: ByteString): ByteString => folderOf(path) + (source.snapshot ? storedPath(path) : path)
   /**
-   * Returns the temporary path to which a restore extracts a file before moving it into place. For restic, this is
-   * based on the file's path in the backup, which can differ from its path on the host.
+   * Returns the temporary path at which an extracted file waits until the restore moves it into place. restic extracts
+   * a file under its path in the backup, which can differ from its path on the host.
    */
   function stagedPath(path: ByteString): ByteString {
     const extracted = extractedPath(path)

@@ -24,15 +24,15 @@ export interface Steps extends RestoreSteps {
 
 /**
  * Returns the folders and files that an in-place restore may write to. Service types that implement `prepareRestore` do
- * not use this function. Fails like `ServiceFiles.restorable` or `ServiceFiles.paths`.
+ * not use this function. Returns the failures of `ServiceFiles.restorable` and `ServiceFiles.paths`.
  */
 export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
 }
 
 /**
- * Returns the steps that stop and start a service around a restore. Fails like `ServiceFiles.prepareRestore` or
- * `restorableOf`.
+ * Returns the steps that stop and start a service around a restore. Returns the failures of
+ * `ServiceFiles.prepareRestore` and `restorableOf`.
  * @param backup undefined if only one file or folder is restored, in which case the service keeps running
  */
 export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
@@ -63,8 +63,8 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Asy
 }
 
 /**
- * Stops a service, runs the restore `work`, and starts the service again. After a failure it stays stopped, because
- * starting it might run the wrong program version on the restored data. Fails with a `RestoreFailure`.
+ * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, the service stays
+ * stopped, because its program version might not match the restored data. Fails with a `RestoreFailure`.
  */
 export function whileStopped<T>(
   service: string,

@@ -67,7 +67,7 @@ export interface Survey {
 
 /**
  * Lists the files that currently exist on the host under the paths to restore. Each directory comes before its
- * contents, and symbolic links are not followed. Fails like `runCommand`.
+ * contents, and symbolic links are not followed. Returns the failures of `runCommand`.
  */
 export function listHost(
   site: RestoreSite,
@@ -115,8 +115,9 @@ function parseFile(record: string, target: ByteString): LiveFile {
 
 /**
  * Compares the files on the host with those to restore, and sets the `state` of each path in `tree`. Changes nothing on
- * the host. Fails like `runCommand`.
- * @param matches compares a file that has the expected type; directories always match
+ * the host. Returns the failures of `runCommand`.
+ * @param matches tells whether a file on the host equals the one to restore. It is not called for directories, or if
+ * the file types differ.
  * @param onFile called for everything within the restored paths
  */
 export function survey(
@@ -201,8 +202,8 @@ export function displacementBase(path: ByteString, roots: readonly Root[], {boun
 }
 
 /**
- * Returns the parent directories to inspect before a restore. Comparing their device numbers shows whether a restored
- * path is on a Btrfs subvolume.
+ * Returns the parent directories to inspect before a restore. A directory whose device number differs from its parent's
+ * is a filesystem boundary, such as a Btrfs subvolume. Files cannot be renamed across such a boundary.
  */
 function parentsToInspect(roots: readonly Root[]): ByteString[] {
   const parents = roots.flatMap(({path, top}) =>
@@ -229,8 +230,8 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
 }
 
 /**
- * Returns the mount points in a mount table. This includes bind mounts, which may have the same device number as their
- * parent.
+ * Returns the mount points in a mount table. The table is needed to find bind mounts, which a comparison of device
+ * numbers can miss.
  */
 function mountPointsIn(table: string): ByteString[] {
   const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))

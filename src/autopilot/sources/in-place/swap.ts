@@ -98,8 +98,9 @@ export function createDisplacedFolders(
 }
 
 /**
- * Moves the old files aside and the restored ones into place, using only renames. A single script does both, so that
- * even the files needed for an SSH login can be replaced. Ctrl-C does not stop the script. Fails like `runCommand`.
+ * Moves the old files aside and the restored ones into place, using only renames. A single script does both, because a
+ * second SSH login would fail if the files that it needs had been moved aside. Ctrl-C does not stop the script. Returns
+ * the failures of `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
   // Also move aside anything that now exists at the path of a restored file. It may have been created after the host's

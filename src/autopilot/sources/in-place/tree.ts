@@ -57,7 +57,7 @@ export interface Root {
   readonly top: ByteString
   /**
    * False if the parent of the backed-up folder is unusable, for example because it is read-only. A restore normally
-   * moves the replaced files there.
+   * keeps the files that it replaces in that parent folder.
    */
   readonly hasUsableParent: boolean
 }

@@ -54,8 +54,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // Undo a restore only if it is still the latest one. Without this check, repeating a finished undo would also
-    // revert the restore before it.
+    // Undo the restore only if it is still the latest one. A finished undo makes the previous restore the latest, so
+    // without this check, repeating the undo would revert that one too.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
     const site = siteOf(context, first)

@@ -28,8 +28,8 @@ import {destinationFolders} from './destinations.js'
 const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit 2>/dev/null)" ] || printf '%s\\0' "$path"; done`
 
 /**
- * Returns the state of the Unraid server on which a service runs. Fails if its array is not started, with a message
- * that blames the server and not the service.
+ * Returns the state of the Unraid server on which a service runs. Fails with `unreachable` if the disk array is not
+ * started. That failure is attributed to the server, not to the service.
  */
 export function requireArray({host, platform}: ServiceSettings, programs: Programs): Async<ServerState> {
   const {server} = platform!
@@ -89,8 +89,8 @@ export function withArrayChecks(
   }
 
   /**
-   * Reports files that are missing from the backup of an Unraid pool or disk, because Unraid's mover has moved them to
-   * another disk.
+   * Reports files that a backup of one Unraid pool or disk misses, because they are in the same share but on another
+   * disk. Unraid's mover can put them there.
    */
   function leftOut(components: readonly Component[], state: ServerState): Async<Component[]> {
     const roots = files === undefined ? [] : rootsOf(components)

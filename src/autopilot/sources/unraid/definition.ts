@@ -15,8 +15,8 @@ import {readMetadataFile} from '../docker/record.js'
 export const DEFINITION_FILE = 'unraid.json'
 
 /**
- * Unraid's autostart file, with a line `NAME [SECONDS]` per container in start order. It is lost together with Docker's
- * disk image.
+ * Unraid's autostart file, with a line `NAME [SECONDS]` per container in start order. It needs a backup because it is
+ * stored inside Docker's disk image, and is lost when that image is recreated.
  */
 const AUTOSTART = '/var/lib/docker/unraid-autostart'
 const READ_AUTOSTART = `[ ! -e ${AUTOSTART} ] || cat ${AUTOSTART} || exit; printf '\\0'`
@@ -70,7 +70,7 @@ export interface Definition {
 
 /**
  * Returns a container's Unraid template, or a string that explains why it has none. Returns undefined if Unraid did not
- * create the container. Fails like `Programs.run`.
+ * create the container. Returns the failures of `Programs.run`.
  */
 export function currentTemplate(server: Server, name: string): Async<Template | string | undefined> {
   return safeTry(async function* () {
@@ -82,7 +82,7 @@ export function currentTemplate(server: Server, name: string): Async<Template | 
 
 /**
  * Returns a container's Unraid template and autostart entry as the text to store in its backup (`DEFINITION_FILE`).
- * Returns undefined if the container has no template. Fails like `Programs.run`.
+ * Returns undefined if the container has no template. Returns the failures of `Programs.run`.
  */
 export function describeDefinition(server: Server, name: string): Async<string | undefined> {
   return safeTry(async function* () {
@@ -120,9 +120,9 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
 }
 
 /**
- * Restores a container's Unraid template and autostart entry, and returns warnings. This cannot be a normal file
- * restore, which would move the old template to a subfolder, where Unraid would still find it. Fails like
- * `Programs.run`.
+ * Restores a container's Unraid template and autostart entry, and returns warnings. The template is written directly: a
+ * normal file restore would keep the replaced template in a subfolder, where Unraid would still find it. Returns the
+ * failures of `Programs.run`.
  */
 export function writeDefinition({host, programs}: Server, {autostart, template}: Definition): Async<string[]> {
   const {name, text} = template

@@ -96,7 +96,7 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
 
 /**
  * Reconnects the containers that share the network of a service's container. Skips Compose projects, because Compose
- * reconnects them itself. Fails like `reconnectNetworkUsers`.
+ * reconnects them itself. Passes on the failures of `reconnectNetworkUsers`.
  */
 export function reconnect({container, host}: ServiceSettings, programs: Programs): Async<void> {
   return container === undefined ? okAsync() : reconnectNetworkUsers({host, programs}, container)
@@ -104,7 +104,7 @@ export function reconnect({container, host}: ServiceSettings, programs: Programs
 
 /**
  * Looks up a service's project in Unraid's Compose plugin. Also saves the Compose options that the plugin uses for the
- * project, unless they are already saved. Fails like `readComposePlugin`.
+ * project, unless they are already saved. Passes on the failures of `readComposePlugin`.
  */
 export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
   const {compose: path, host, project: name} = service

@@ -29,8 +29,8 @@ const NOTHING: NodeScope = {vmids: '(?!)', storages: '(?!)'}
 /** Guest config line that marks an unprivileged container. Root in a privileged container can take over its node. */
 const UNPRIVILEGED = 'unprivileged: 1'
 /**
- * Matches the tag that marks a guest as a temporary restore test guest. The VMID is not proof of that, because other
- * guests can also have VMIDs in the test range.
+ * Matches the tag that marks a guest as created for a restore test. Checking the VMID would not be enough, because the
+ * user's own guests can have VMIDs in the range for restore tests.
  */
 const TEST_GUEST = `tags: (?:.*;)?${TEST_TAG}(?:;.*)?`
 const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its node'
@@ -171,8 +171,8 @@ class Guests {
   }
 
   /**
-   * True if a container is privileged. Returns false if its config is unknown, which is safe because the node checks
-   * this again for every SSH request.
+   * True if a container is privileged. Returns false if its config is unknown. That is safe, because the node itself
+   * checks whether the container is privileged when it receives an SSH request.
    */
   isPrivileged({service = ''}: Need): boolean {
     const config = this.needs.facts.guests.get(service)?.config
@@ -191,8 +191,8 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // Match every VMID that is not in use yet, to cover guests that are created later. Existing VMIDs must not match,
-    // because the config file may exclude those guests.
+    // Allow SSH operations on guests that are created later, by matching every VMID that is not in use yet. This
+    // pattern must not match existing guests, because the config file might exclude them.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>
@@ -212,8 +212,8 @@ function hasGuest(needs: readonly Need[], {service}: Need): boolean {
 }
 
 /**
- * Returns a regular expression that matches any of the words. Words with unexpected characters are dropped, because
- * they may be untrusted storage IDs from the server.
+ * Returns a regular expression that matches any of the words. Words with special characters are dropped, so that an
+ * untrusted storage ID from the server cannot inject regex syntax.
  */
 function anyOf(words: readonly (number | string)[]): string {
   const valid = [...new Set(words.map(String))].filter((word) => /^\w[\w.-]*$/.test(word))

@@ -14,8 +14,8 @@ export interface GateRule {
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * Restricts an SSH command to certain guests. The `word` field is the position of the VMID argument. The command is
-   * allowed only if that guest's config contains all of the given `lines`.
+   * Restricts an SSH command to guests whose config contains all of the given `lines`. `word` is the position of the
+   * guest's VMID in the command.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }

@@ -40,8 +40,8 @@ function realPathOf(folder: string): string {
 }
 
 /**
- * Fails with `not-found` if a path to back up is missing. restic 0.14 would succeed even if one of several paths is
- * missing or disappears during the backup.
+ * Fails with `not-found` if a path to back up is missing. This check is needed because restic 0.14 reports success even
+ * if one of several paths is missing or disappears during the backup.
  */
 export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Failure> {
   const staged = stagingFolder === undefined ? [] : [stagingFolder + METADATA_FOLDER]
@@ -50,8 +50,8 @@ export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Fai
 }
 
 /**
- * Returns the files that were deleted while restic was backing them up. The list is empty if restic also reported any
- * other error.
+ * Returns the files that restic could not read because they were deleted during the backup. Returns an empty list
+ * unless these were restic's only errors.
  */
 export function deletedFiles({code, stderr}: Outcome): string[] {
   if (code !== INCOMPLETE) return []

@@ -9,8 +9,8 @@ import {send, type Reply, type Request} from './http.js'
 import {openBucket} from './s3.js'
 
 /**
- * The contents of the file used to test whether a repository is immutable. They never change, so a repository collects
- * only one such file, and overwriting it does no harm.
+ * The contents of the file used to test whether a repository is immutable. Every test writes the same contents, so test
+ * files do not pile up, and overwriting the file does no harm.
  */
 const CONTENTS = 'homelab uses this file to test that backups cannot be deleted or overwritten here.\n'
 /**

@@ -10,7 +10,7 @@ import {writeStream, type WriteContext} from '../write.js'
 /**
  * Uploads a stream to an immutable restic repository. The snapshot is tagged and signed during the upload, because
  * restic cannot change tags later without deleting the old snapshot. Nothing is saved unless the entire stream arrives.
- * Fails with `not-supported` if there is no stream, and like `writeStream`.
+ * Fails with `not-supported` if there is no stream. Also returns the failures of `writeStream`.
  * @param receipt the backup's metadata. If it has no `sizeBytes`, the stream is read an extra time to measure it.
  */
 export function writeFinal(

@@ -43,7 +43,7 @@ export class PackedList {
 
 /**
  * Lists the files to back up, sorted by `sortKey` so that they can be compared with the previous backup's index. Also
- * returns any warnings. Fails like `FileSet.list`.
+ * returns any warnings. Passes on the failures of `FileSet.list`.
  */
 export function sortedListing(files: FileSet): Async<[PackedList, readonly string[]]> {
   const listing: PackedFile[] = []

@@ -13,8 +13,8 @@ export interface IndexEntry extends TarEntry {
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
   /**
-   * A counter for file changes that leave the size and modification time the same. `mirrorTime` adds the counter to the
-   * modification time, so that restic notices the change.
+   * Counts the changes to a file that left its size and modification time the same, which restic would miss.
+   * `mirrorTime` adds this count to the modification time that restic sees, so that restic reads the file again.
    */
   readonly revision?: number | undefined
 }
@@ -38,8 +38,8 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 
 /**
  * Returns a function that recreates hard links in a file list. If several entries share an inode, the later ones become
- * links to the first. This also works for a partial restore, because the snapshot stores the contents under every file
- * name.
+ * links to the first. In a partial restore, any of them may come first. That is safe, because the snapshot stores the
+ * contents under each name.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()

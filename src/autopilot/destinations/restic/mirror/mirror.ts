@@ -30,13 +30,13 @@ export interface ExpectedFiles {
   /** Number of regular files in the snapshot, including the file that indexes them. */
   readonly files: number
   /**
-   * Number of files that were fetched with their contents, and that restic should therefore report as new or changed.
-   * All other files are empty placeholders.
+   * Number of downloaded files in the staging folder, which restic should report as new or changed. The folder's other
+   * files are empty placeholders that restic should skip.
    */
   readonly filled: number
   /**
-   * False if another process has modified a fetched file in the staging folder. restic may then have stored wrong
-   * contents, which all later backups would inherit.
+   * False if another process has modified a downloaded file in the staging folder. restic might then have stored wrong
+   * contents. Later backups would keep those contents, because they skip unchanged files.
    */
   isUntouched(): Async<boolean>
 }
@@ -144,9 +144,8 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A file missing from the archive is acceptable if tar printed a warning, because the file might have been
-      // deleted during the backup. A missing temporary copy of a database is always an error, because nothing deletes
-      // those copies.
+      // A requested file might have been deleted during the backup, so accept a missing file if tar printed a warning.
+      // Never accept a missing temporary copy of a database, because nothing deletes those copies.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
@@ -158,8 +157,8 @@ export class Mirror {
    * its old version.
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
-    // If tar padded a file with zeros, it might have hit a read error. Make the next backup download all these files
-    // again, instead of skipping them as unchanged.
+    // tar pads a file with zeros if it cannot read all of it. If that happened to any file, store no fingerprints for
+    // this download, so that the next backup downloads the same files again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
@@ -190,8 +189,8 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
-      // Derive the index file's modification time from its checksum. restic then rereads the file exactly when its
-      // contents have changed, even after the staging folder was rebuilt.
+      // restic detects changed files by their modification time, so derive the index file's time from its checksum. The
+      // time then changes only with the contents, even if the staging folder is rebuilt.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
       this.#checksum = checksum
@@ -232,8 +231,8 @@ export class Mirror {
 }
 
 /**
- * Makes restic reread a downloaded file whose size and modification time are unchanged, by incrementing the file's
- * revision number. restic would otherwise skip the file.
+ * Increments the revision number of a downloaded file whose size and modification time are unchanged. The revision
+ * slightly shifts the file's time in the staging folder, so that restic does not skip the file as unchanged.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)

@@ -43,8 +43,8 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
 }
 
 /**
- * Lists the files of a restic snapshot with their checksums, by reading the index file stored in the snapshot. Fails
- * like `SnapshotReader.dump`.
+ * Lists the files of a restic snapshot with their checksums, by reading the index file stored in the snapshot. Returns
+ * the failures of `SnapshotReader.dump`.
  */
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<readonly FileEntry[]> {
   const {add, files} = fileCollector(query)

@@ -3,9 +3,9 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * The number of revision numbers available to a file in the staging folder. The revision is stored in the fractional
- * seconds of the file's modification time. Steps of 1/64 s have no rounding errors, so Node.js and Bun set the same
- * time.
+ * The number of values of a file's change counter (`revision`). The counter is stored in the fractional seconds of the
+ * file's modification time, so that restic notices the change. Multiples of 1/64 are exact in floating point, so
+ * Node.js and Bun set the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
@@ -17,8 +17,8 @@ const MAX_SECONDS = 2 ** 31 - 2
 const MAX_PLACEHOLDER_BLOCKS = 16
 
 /**
- * Returns the modification time to set on a file in the staging folder, in seconds. restic detects changed files by
- * their modification time and size.
+ * Returns the modification time to set on a file in the staging folder, in seconds. The fractional part holds a change
+ * counter, so that restic notices changes that keep a file's size and time.
  */
 export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
   return Math.min(Math.max(Math.floor(Number(mtime)), 0), MAX_SECONDS) + revision / REVISIONS
@@ -38,8 +38,8 @@ interface OpenDirectory {
 
 /**
  * Updates the local staging folder to match a file list from another host. Files that already match are not touched,
- * because restic would store their new ctime. A file whose contents were not fetched becomes a sparse placeholder with
- * the right size and time.
+ * because that would change their ctime and make restic store their metadata again. A file whose contents were not
+ * fetched becomes a sparse placeholder with the right size and time.
  *
  * The list is untrusted. To avoid writing through a symbolic link, each name is used only once, new files are created
  * exclusively, and only real directories are entered. Devices, FIFOs and setuid bits are only recorded in the index
@@ -113,8 +113,8 @@ export class MirrorTree {
     const found = this.#claim(entry.path, (stats) => contents === undefined && isPlaceholder(stats))
     if (found !== undefined) return this.#setMetadata(file, entry, found)
     if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')
-    // Check for an existing file first. On a case-insensitive filesystem, `rename` would replace a name that differs
-    // only in case.
+    // Refuse to overwrite an existing file. On a case-insensitive filesystem, `rename` would silently replace a file
+    // whose name differs only in case.
     if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined)
       throw new Error('two files have the same name, perhaps differing only in case')
     fs.renameSync(contents, file)

@@ -47,8 +47,8 @@ interface Stored {
 
 /**
  * Backs up remote files individually, fetching only those that have changed since the parent snapshot. If the host or
- * the cache folder does not support that, stores one tar archive instead, with a warning. Fails with the failure of the
- * source, or like `Restic.run`.
+ * the cache folder does not support that, stores one tar archive instead, with a warning. Returns the failures of
+ * reading the files and of `Restic.run`.
  * @param mirrors the folder that contains the staging folders of all services
  * @param parentId a snapshot with a valid signature
  */
@@ -98,8 +98,8 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // An interrupted backup leaves an unsigned restic snapshot. Use it as the base of the next incremental backup only
-    // if its tree ID matches the ID recorded on this machine.
+    // An interrupted backup leaves a restic snapshot without a signature, which could therefore be forged. Use it as
+    // the base of an incremental backup only if its tree ID matches the one recorded on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -118,9 +118,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // If many files changed, take one extra restic snapshot at the end. Emptying the uploaded files in the staging
-    // folder changes their ctimes. Without the extra snapshot, those changes would enlarge the next backup and its
-    // copies.
+    // If many files changed, take one extra restic snapshot at the end. Uploaded files are emptied in the staging
+    // folder, which changes their ctimes. The extra snapshot stores these metadata changes now, so that they do not
+    // enlarge the next backup and its copies.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -208,15 +208,16 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // An incomplete backup can mean that restic did not find a file's data in the parent snapshot. restic then reads
-    // the file from the staging folder, which holds only an empty placeholder for it.
+    // Unchanged files are only empty placeholders in the staging folder, because restic reuses their data from the
+    // parent snapshot. If restic reports an incomplete backup, that data may have been missing, and restic may have
+    // stored a placeholder instead.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // Check that restic read exactly as many files as were fetched from the host. If it read more, it has backed up an
-    // empty placeholder instead of a real file. restic counts each file that it reads as either new or changed.
+    // Check that restic read only the files that were fetched from the host (it counts them as new or changed). All
+    // other files in the staging folder are empty placeholders, so reading one would back up an empty file.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })

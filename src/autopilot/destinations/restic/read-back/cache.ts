@@ -35,7 +35,8 @@ export class CheckCache {
       for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {
         const [, kind, id] = /\/(data|index|snapshots)\/[\da-f]{2}\/([\da-f]{64})$/.exec(file) ?? []
         // Remove index and snapshot files from restic's cache, so that every repository check reads them from the
-        // server. One damaged index file there would prevent all restores on machines that lack this cache.
+        // server. An intact cached copy would hide a damaged index file on the server, which prevents all restores on
+        // other machines.
         if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
           fs.rmSync(path.join(cache, file), {force: true})
       }

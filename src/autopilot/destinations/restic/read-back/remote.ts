@@ -39,8 +39,8 @@ export function listPacks({repository}: CheckedRepository): Async<string[]> {
 }
 
 /**
- * Checks a remote repository, and repairs it if the server allows that. Any damage is stored in the repository's check
- * history instead of being returned. Fails like `runCheck`.
+ * Checks a remote repository, and repairs it if the server allows that. Damage is not a failure: it is recorded in the
+ * repository's check history. Returns the failures of `runCheck`.
  */
 export function checkRemote(checked: CheckedRepository, wanted: Selection): Async<void> {
   return safeTry(async function* () {
@@ -57,8 +57,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 
     if (found.errors !== '' || found.damaged.length > 0) {
       if (!(await repair(checked, found))) return ok()
-      // Check the repository again after the repair. If its index was damaged, also verify the data now, because restic
-      // skipped that in the first check.
+      // Check the repository again after the repair. restic does not verify data while the index is damaged, so after
+      // an index repair this check must verify the data too.
       found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
       if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
     }
@@ -70,8 +70,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 }
 
 /**
- * Downloads and verifies the packs that have not been verified yet, including those written by interrupted uploads or
- * by a prune. Fails like `checkRemote`.
+ * Downloads and verifies the pack files that have not been verified yet, including those written by interrupted uploads
+ * or by a prune. Returns the failures of `checkRemote`.
  */
 export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'written'): Async<void> {
   return safeTry(async function* () {
@@ -81,8 +81,8 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
     const known = memory.damagedPacks ?? []
     const knownIds = new Set(known.map(({id}) => id))
     const added = unread.filter((id) => !knownIds.has(id))
-    // If most of restic's pack files are new, verify the whole repository in one process. That downloads at most twice
-    // as much as verifying the new packs one by one.
+    // If most of restic's pack files are new, verify the whole repository, which takes only one restic process. The
+    // extra download is acceptable, because there are fewer old packs than new ones.
     if (added.length > 0 && packs.length - added.length <= Math.max(0, added.length - PARTIAL_PACKS)) {
       yield* checkRemote(checked, 'all')
       memory.setReadPacks(packs)
@@ -96,20 +96,20 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
       memory.recordDamagedPacks(cause, [...known, ...damaged.map((id) => ({id}))])
     }
 
-    // If pack files have disappeared since today's check of the repository, check it again, because the new backup may
-    // depend on them.
+    // Check the repository again if a new pack file is damaged, or if packs have disappeared without a prune. The new
+    // backup might depend on those packs.
     const needsCheck = damaged.length > 0 || (isAnyGone && occasion !== 'pruned')
     return needsCheck ? checkRemote(checked, 'none') : ok()
   })
 }
 
 /**
- * Runs `restic check` after an upload, and returns true if every snapshot is complete. This detects packs that the
- * server accepted but did not keep. Fails like `runCheck`.
+ * Runs `restic check` after an upload, to detect pack files that the server accepted but did not keep. Returns true if
+ * every snapshot is complete. Passes on the failures of `runCheck`.
  */
 export function checkWritten(checked: CheckedRepository): Async<boolean> {
-  // Check without a lock, to avoid waiting for uploads from other machines. A concurrent prune can then cause false
-  // errors, so any error is confirmed with a second check.
+  // Check the repository without a lock, to avoid waiting for uploads from other machines. A concurrent prune can then
+  // cause false reports of damaged files, so such reports are confirmed by a second check with a lock.
   return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
     return BROKEN_FILE.test(stderr) ? checkRemote(checked, 'none').map(() => false) : ok(false)

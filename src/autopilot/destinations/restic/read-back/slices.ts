@@ -7,8 +7,8 @@ import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
  */
 const MAX_SLICES = 256
 /**
- * Above this number of verification subsets, only powers of two are used. restic sorts data into 256 groups, so other
- * numbers would give subsets of very different sizes.
+ * A repository is verified in subsets. If there are more subsets than this, their number is rounded down to a power of
+ * two. restic divides 256 groups of data among the subsets, so other large numbers would give very uneven sizes.
  */
 const MAX_UNEVEN_SLICES = 32
 /**
@@ -78,8 +78,8 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
 }
 
 /**
- * Returns the number of subsets in which a repository is verified, given the fraction to verify per day. The number is
- * rounded down, so that at most one subset is read per day.
+ * Returns the number of subsets into which a repository is divided for verification, given the fraction to verify per
+ * day. The number is rounded down, so that each subset is large enough to use up a day's quota.
  */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))

@@ -14,8 +14,8 @@ import {forgerySigns, isoTime} from './signs.js'
 
 /**
  * Returns the snapshots that were provably uploaded before a break-in. A remote repository does not reveal upload
- * times, so the user must supply the fingerprint that `repository quarantine` prints on its server. Fails with
- * `refused` if no fingerprint matches.
+ * times. The user must therefore run `repository quarantine` on the repository server, and supply the fingerprint of
+ * the snapshot list that it prints. Fails with `refused` if that fingerprint is missing or does not match.
  */
 export function arrivedBy(
   {folder, name}: Repository,
@@ -36,8 +36,8 @@ export function arrivedBy(
 }
 
 /**
- * Describes any signs that an intruder has forged backups at a destination. Only restic repositories are checked. Fails
- * like `findRepository` and `Restic.run`.
+ * Describes any signs that an intruder has forged backups at a destination. Only restic repositories are checked.
+ * Returns the failures of `findRepository` and `Restic.run`.
  */
 export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSettings): Async<string[]> {
   return safeTry(async function* () {
@@ -51,8 +51,8 @@ export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSet
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // A remote repository does not reveal upload times, so fall back to the date stored in the snapshot. That date is
-      // enough to detect two signs of forgery: unusually many snapshots on one day, and dates in the future.
+      // A remote repository does not reveal upload times, so fall back to the date stored in the snapshot. An intruder
+      // can fake that date, but it still reveals future dates and unusually many snapshots on one day.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

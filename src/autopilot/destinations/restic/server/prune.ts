@@ -43,15 +43,15 @@ export interface PrunePlan {
 }
 
 /**
- * Plans to prune an append-only repository directly on its server. Retention uses the upload times of the snapshots,
- * which clients cannot forge. Changes nothing. Fails with `authentication` for a wrong password, with `refused` if the
- * folder cannot be read, and like `Restic.run`.
+ * Plans to prune an append-only repository directly on its server, without changing anything. Retention uses the upload
+ * times of the snapshots, which clients cannot forge. Fails with `authentication` for a wrong password, and with
+ * `refused` if the folder cannot be read. Also returns the failures of `Restic.run`.
  */
 export function planPrune(context: PruneContext, rules: ArrivalRules): Async<PrunePlan> {
   const {clock, folder, password, programs} = context
   return safeTry(async function* () {
-    // Tell restic to try the repository's oldest key first. restic gives up after 20 keys, and an intruder could have
-    // added more than that.
+    // Tell restic to try the repository's oldest key first. restic tries at most 20 keys, so an intruder could
+    // otherwise hide the real key by adding many others.
     const [oldestKey] = yield* listArrivals(folder, ['keys'])
     const restic = new Restic({
       login: {RESTIC_REPOSITORY: folder, RESTIC_PASSWORD: password, RESTIC_KEY_HINT: oldestKey?.name ?? ''},
@@ -105,8 +105,8 @@ function prune(
       const before = yield* listArrivals(folder, ['data', 'index', 'snapshots'])
       yield* change(() => {
         keepLinks(folder, undo, before)
-        // Delete the snapshot files directly, which is all that `restic forget` does. If an intruder has added many
-        // snapshots, their IDs would not fit on restic's command line.
+        // Delete the snapshot files directly, which is all that `restic forget` would do. That command is avoided
+        // because an intruder could add so many snapshots that their IDs would not fit on its command line.
         for (const {id} of expired) fs.rmSync(path.join(folder, 'snapshots', id), {force: true})
       })
       onPhase('delete unused data')

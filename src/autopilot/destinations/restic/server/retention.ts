@@ -21,10 +21,10 @@ export interface ArrivalRules {
  * Returns the snapshots that have expired under the retention rules. Uses upload times, because snapshot dates can be
  * forged. Snapshots made by other programs are never returned.
  *
- * The rules define restore points: midnight (UTC) at the start of recent days, weeks and months. For each point, the
- * last earlier day on which a service uploaded snapshots is found, and all its snapshots from that day are kept. This
- * way, a flood of new uploads cannot push out older snapshots. The points are counted back from the latest upload, so
- * nothing expires if backups stop.
+ * The rules define cutoff times: the start (in UTC) of each recent day, week and month. For each cutoff, a service
+ * keeps all snapshots from its last upload day before that cutoff. New uploads come after the existing cutoffs, so an
+ * attacker cannot push out older snapshots by uploading many new ones. The cutoffs are counted back from the latest
+ * upload, so nothing more expires if backups stop.
  * @param now ms since 1970
  */
 export function expiredSnapshots(
@@ -48,8 +48,8 @@ export function dayOf(time: number): number {
 }
 
 /**
- * Returns the key that groups the snapshots of one service. Several installations may store a service of the same name
- * in one repository.
+ * Returns the key by which snapshots are grouped for retention. It includes the host and config file as well as the
+ * service name, to keep apart same-named services of installations that share a repository.
  */
 function seriesOf(snapshot: SnapshotRecord): string {
   return JSON.stringify([snapshot.hostname, ...['service', 'host', 'config'].map((name) => tagValue(snapshot, name))])
@@ -68,8 +68,9 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // If no snapshot is old enough for a retention date, keep those from the earliest upload day. This matters after a
-  // repository was moved to a new disk, because all old snapshots then seem to be uploaded on the day of the move.
+  // If no snapshot was uploaded before a retention cutoff, keep those from the earliest upload day. This protects old
+  // snapshots after a repository was moved to a new disk, when they all appear to have been uploaded on the day of the
+  // move.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
   // A snapshot's tags can list earlier backups that must be kept. Trust these tags without a signature check, because a

@@ -4,15 +4,15 @@ import {tagValue} from '../snapshots.js'
 import {dayOf, type ArrivedSnapshot} from './retention.js'
 
 /**
- * Minimum number of snapshots with suspicious dates before forgery is reported. One or two per service can be caused by
- * a wrong clock.
+ * A service's snapshots are reported as possibly forged only if at least this many have suspicious dates. One or two
+ * such dates can be caused by a wrong clock.
  */
 const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /**
- * Snapshots are normally uploaded oldest first, but `restic copy` sends them in any order. So uploads that are this
- * close together never count as out of order.
+ * The time tolerance for detecting backdated snapshots. Two snapshots that were uploaded within this time never count
+ * as out of order, because `restic copy` uploads a batch of snapshots in any order.
  */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
@@ -44,8 +44,8 @@ function isMany(found: readonly ArrivedSnapshot[]): boolean {
 }
 
 /**
- * Returns the snapshots that appear to be backdated: a newer snapshot had already been uploaded before them. The
- * autopilot never uploads backups in that order.
+ * Returns the snapshots that appear to be backdated, because they were uploaded after a snapshot with a later date. The
+ * autopilot itself uploads backups oldest first.
  */
 function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
   let settled = 0

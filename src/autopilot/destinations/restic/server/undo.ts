@@ -1,6 +1,6 @@
 /**
- * Makes a prune reversible by keeping hard links to all repository files until the result is verified. Without this, an
- * intruder could upload a forged index that makes `restic prune` delete good data as a duplicate.
+ * Makes a prune reversible by keeping hard links to all repository files until the result is verified. A prune can
+ * destroy data: an index forged by an intruder can make `restic prune` mistake good data for a duplicate and delete it.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -14,8 +14,8 @@ const PREFIX = 'pruning-'
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
- * The order in which to process the kinds of repository files. Snapshots depend on the index, and the index on the
- * data. In this order, an interruption leaves the repository consistent.
+ * The order in which to restore repository files. Snapshots depend on the index, and the index depends on the data.
+ * Restoring dependencies first keeps the repository consistent after an interruption.
  */
 const ORDER = ['data', 'index', 'snapshots'] as const
 const LINK = /^(data|index|snapshots)-([\da-f]{64})$/
@@ -47,8 +47,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a restic prune by moving the deleted files from the undo folder back into the repository. If the repository
- * already has a file, the older version wins. This keeps an intruder from replacing files through a fake undo folder.
+ * Undoes a restic prune by moving the deleted files from the undo folder back into the repository. If a file exists in
+ * both places, the older one is kept, so that an intruder cannot replace it by uploading a fake undo folder.
  * @param until files uploaded after this time are skipped, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

@@ -25,8 +25,8 @@ export interface ObjectProperties {
 }
 
 /**
- * Calls the vSphere API of one host. Requests fail with `unreachable` or a certificate failure, with `protocol-error`
- * for an invalid reply, and like `faultFailure` for a fault of the API.
+ * A client for the vSphere API of one ESXi host. Requests can fail with `unreachable`, with a certificate failure, or
+ * with `protocol-error` for an invalid reply. If the API reports an error, `faultFailure` determines the failure kind.
  */
 export class Esxi {
   constructor(
@@ -73,8 +73,9 @@ export class Esxi {
   }
 
   /**
-   * Calls an ESXi API method that starts a task, waits for the task, and returns its result. Fails with `timeout`, with
-   * the failures of `call`, or with those of `faultFailure` if the task fails.
+   * Calls an ESXi API method that starts a task, waits for the task, and returns its result. Fails with `timeout` if
+   * the task takes too long. Also returns the failures of `call`. If the task itself fails, `faultFailure` determines
+   * the failure kind.
    */
   task(call: SoapCall): Async<XmlNode | undefined> {
     return this.call(call)
@@ -165,8 +166,8 @@ export class Esxi {
 }
 
 /**
- * Decodes the properties of an object. ESXi reports an expired session or a missing privilege per property, inside a
- * successful response.
+ * Decodes the properties of an ESXi API object. Also checks each property for an expired session or a missing
+ * privilege, because ESXi reports these errors inside a successful response.
  */
 function decode(object: XmlNode, action: string): Result<ObjectProperties, Failure> {
   const failures = object.all('missingSet').map((missing) => localizedFailure(action, missing.find('fault')))

@@ -87,8 +87,8 @@ export function listDatastores(esxi: Esxi): Async<readonly Datastore[]> {
 }
 
 /**
- * Returns the files and folders at the top of all accessible datastores whose names match a pattern with `*`. Fails
- * like `Esxi.task`.
+ * Returns the files and folders whose names match a wildcard pattern, from the root folder of each accessible
+ * datastore. Passes on the failures of `Esxi.task`.
  */
 export function findInDatastoreRoots(esxi: Esxi, pattern: string): Async<readonly DatastorePath[]> {
   return safeTry(async function* () {
@@ -131,8 +131,8 @@ export function deleteFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> 
 }
 
 /**
- * Copies a disk together with its parents into one thin disk, as `vmkfstools -i SOURCE -d thin TARGET` does. Fails like
- * `Esxi.task`.
+ * Copies a virtual disk and its parent disks into one thin-provisioned disk, as `vmkfstools -i SOURCE -d thin TARGET`
+ * does. Returns the failures of `Esxi.task`.
  */
 export function copyAsThinDisk(esxi: Esxi, source: DatastorePath, copy: DatastorePath): Async<unknown> {
   const parameters = {

@@ -18,8 +18,8 @@ import {decodeReply, encodeCall, isFault, Ref, soapFailure, type Parameters, typ
 const API_VERSION = 'urn:vim25/6.7'
 const BUSY_PAUSES_MS = [500, 2000, 10_000, 30_000, 60_000, 60_000]
 /**
- * How long to wait after a rejected login. By default, ESXi locks an account for 15 minutes after five wrong passwords,
- * and health checks would keep it locked.
+ * How long to wait before retrying a rejected login. By default, ESXi locks an account for 15 minutes after five wrong
+ * passwords. Without this wait, the login attempts of health checks would keep the account locked.
  */
 const LOGIN_PAUSE_MS = 20 * 60_000
 const LOGOUT_MS = 10_000
@@ -71,8 +71,8 @@ export class Session {
   authenticated<T>(signal: AbortSignal | undefined, work: (login: Login) => Async<T>): Async<T> {
     const first = this.#current(signal)
     return first.andThen(work).orElse((failed) => {
-      // Concurrent operations share one ESXi login request. Log in again if another operation cancelled it, for example
-      // a health check that timed out.
+      // Concurrent operations share one ESXi login request. If one of them cancels that request, for example a health
+      // check that times out, the others must log in again.
       const isCutShort = failed.kind === 'interrupted' && signal?.aborted !== true
       if (!isCutShort && !isFault(failed, 'NotAuthenticated')) return err(failed)
       if (this.#login === first) this.#login = undefined

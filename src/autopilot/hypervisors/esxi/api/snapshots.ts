@@ -25,7 +25,7 @@ function flatten(trees: readonly XmlNode[] = []): VmSnapshot[] {
 
 /**
  * Waits for a VM's snapshot tasks to finish, and then lists its snapshots. A killed run may have left such tasks
- * running. Fails like `listSnapshots`, or with `timeout`.
+ * running. Fails with `timeout` if they do not finish. Also returns the failures of `listSnapshots`.
  */
 export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
   return safeTry(async function* () {
@@ -46,8 +46,8 @@ export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[
 }
 
 /**
- * Takes a snapshot without the VM's memory, because ESXi refuses memory snapshots of VMs with independent disks. Fails
- * like `Esxi.task`.
+ * Takes a snapshot without the VM's memory, because ESXi refuses memory snapshots of VMs with independent disks. Passes
+ * on the failures of `Esxi.task`.
  */
 export function createSnapshot(
   esxi: Esxi,
@@ -65,8 +65,8 @@ export function createSnapshot(
 }
 
 /**
- * Removes one snapshot, keeps its children, and checks that it is gone. Fails with `task-failed` if it is still listed,
- * and like `Esxi.task`.
+ * Removes one snapshot, keeps its children, and checks that it is gone. Fails with `task-failed` if it is still listed.
+ * Also returns the failures of `Esxi.task`.
  */
 export function removeSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Async<void> {
   const action = `remove the snapshot ${name} of ${vm.name}`
@@ -86,7 +86,7 @@ export function revertToSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): A
 
 /**
  * True if a VM needs disk consolidation: ESXi removed a snapshot without merging its files, which then keep growing.
- * Fails like `Esxi.properties`.
+ * Passes on the failures of `Esxi.properties`.
  */
 export function needsConsolidation(esxi: Esxi, vm: Vm): Async<boolean> {
   return esxi

@@ -133,8 +133,8 @@ export function powerOff(esxi: Esxi, vm: Vm): Async<unknown> {
 export const NO_TOOLS_HINT = 'Install VMware Tools (open-vm-tools) in the guest'
 
 /**
- * Asks the guest of a running VM to shut down, and waits for that. Never cuts the power. Fails with `timeout` if the VM
- * keeps running, and like `Esxi.call`.
+ * Asks a running VM's operating system to shut down, and waits until the VM is off. Never cuts the power. Fails with
+ * `timeout` if the VM keeps running. Also returns the failures of `Esxi.call`.
  */
 export function shutDown(esxi: Esxi, vm: Vm): Async<unknown> {
   return safeTry(async function* () {
@@ -182,8 +182,8 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): Async<Vm
 }
 
 /**
- * Unregisters a VM, and keeps its files. It avoids `Destroy_Task`, which would also delete disks that are shared with
- * other VMs. Fails like `Esxi.call`.
+ * Unregisters a VM, and keeps its files. Does not use ESXi's `Destroy_Task`, which deletes the VM's disks even if other
+ * VMs share them. Returns the failures of `Esxi.call`.
  */
 export function unregister(esxi: Esxi, {name, ref}: Pick<Vm, 'name' | 'ref'>): Async<unknown> {
   return esxi.call({action: `unregister ${name}`, method: 'UnregisterVM', target: ref})

@@ -40,8 +40,8 @@ export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
 }
 
 /**
- * Snapshots a VM and passes its tar archive to `use`. It also cleans up, including leftovers of killed runs. Fails like
- * `findVm`, `checkVm` and `Esxi.task`, or with the failure of `use`.
+ * Snapshots a VM and passes its tar archive to `use`. Removes the snapshot afterwards, as well as any that killed runs
+ * left behind. Returns the failures of `findVm`, `checkVm`, `Esxi.task` and `use`.
  */
 export function capture<T>(context: Context, run: string, use: Use<T>): Async<Captured<T>> {
   const {esxi, settings} = context
@@ -106,8 +106,8 @@ function componentOf({leftOut, slot}: VirtualDisk, {uuid}: Vm): Component {
 }
 
 /**
- * Checks that a powered-off VM stayed off during a backup without a snapshot. Even a brief start is detected, because
- * it changes the disks' content IDs.
+ * Checks that a powered-off VM stayed off during a backup without a snapshot. It compares the content IDs of the VM's
+ * disks before and after the backup, because even a brief start changes them.
  */
 function checkStayedOff(
   esxi: Esxi,
@@ -147,9 +147,9 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 }
 
 /**
- * Starts the VM again if a backup has shut it down.
- * @param mayStillStop true if the shutdown might still be in progress. A VM that is still running is then left for the
- * next run to start.
+ * Starts a VM again if a backup has shut it down.
+ * @param mayStillStop true if the shutdown might still be in progress. If the VM is still running, it could power off
+ * after this call, so the task of starting it stays recorded for the next run.
  */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)

@@ -17,8 +17,8 @@ const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
 const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
 
 /**
- * Returns an owner ID for the names of ESXi snapshots. It identifies the service and the homelab installation. Only one
- * backup runs at a time for each owner ID.
+ * Returns an ID for this service and homelab installation, which is put in the names of ESXi snapshots. Backups with
+ * the same ID never run at the same time, so a backup can safely delete leftover snapshots with its ID.
  */
 function ownerOf({autopilot, service}: Context): string {
   const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
@@ -32,7 +32,7 @@ export interface BackupSnapshot extends VmSnapshot {
 
 /**
  * Takes a VM snapshot for a backup. If quiescing the guest's filesystems is configured but fails, takes a
- * crash-consistent snapshot and returns a warning. Fails like `createSnapshot`.
+ * crash-consistent snapshot and returns a warning. Passes on the failures of `createSnapshot`.
  */
 export function takeSnapshot(context: Context, vm: Vm, run: string): Async<BackupSnapshot> {
   const {esxi, settings} = context
@@ -50,7 +50,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
 
 /**
  * Removes the ESXi snapshots that were taken to back up this service, and returns warnings. Snapshots are found by
- * name, because their ID is unknown if the host's reply was lost. Fails like `removeSnapshot`.
+ * name, because a snapshot's ID is unknown if the reply to its creation request was lost. Passes on the failures of
+ * `removeSnapshot`.
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot

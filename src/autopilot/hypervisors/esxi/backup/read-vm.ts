@@ -23,8 +23,8 @@ export function readVmx(esxi: Esxi, vm: Vm): Async<Vmx> {
 }
 
 /**
- * Reads the `.vmx` file and the NVRAM. A VM that was never started has no NVRAM. Fails with `not-supported` if the
- * NVRAM is not on a datastore, and like `readFile`.
+ * Reads a VM's `.vmx` file and its NVRAM file, which is absent if the VM was never started. Fails with `not-supported`
+ * if the NVRAM is not on a datastore. Also returns the failures of `readFile`.
  */
 export function readConfiguration(esxi: Esxi, vm: Vm, datastores: readonly Datastore[]): Async<VmConfiguration> {
   return safeTry(async function* () {

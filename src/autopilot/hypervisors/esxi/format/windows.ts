@@ -1,8 +1,9 @@
 import type {Chunks} from '../../../programs/streams.js'
 import {ByteReader, encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../programs/tar-entries.js'
 
-// A tar header must list the holes of a sparse file in advance, but ESXi reveals them only by sending their zeros. So a
-// large file is stored as a series of small sparse files, called windows, each of which fits in memory.
+// A tar header must list the holes of a sparse file before its data, but an ESXi download has to be read in full to
+// find them. So a large file is split into pieces (windows) that fit in memory, and each is stored as its own sparse
+// file.
 
 const WINDOW_BYTES = 2 ** 24
 /** The smallest run of zeros that is stored as a sparse hole. */
@@ -24,8 +25,8 @@ function fileEntry(name: string, size: number): TarEntry {
 }
 
 /**
- * Returns the file name of one piece of a large file. The names sort correctly in a shell for disks of up to 62 TB,
- * ESXi's maximum.
+ * Returns the file name for one piece of a large file. The piece number is zero-padded, so that the names sort
+ * correctly even for ESXi's largest disks (62 TB).
  */
 function windowName(name: string, offset: number): string {
   return `${name}.${String(offset / WINDOW_BYTES).padStart(7, '0')}`

@@ -45,8 +45,8 @@ export function goalOf(
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
-    // A clone must not use the name of the service's own VM. It would be mistaken for that VM, although it has new MAC
-    // addresses and no network.
+    // A clone must not take the name by which the service finds its VM. The autopilot would mistake the clone for the
+    // original, although the clone has new MAC addresses and no network.
     const isReserved = isClone && name === settings.vm && settings.uuid === undefined
     if (isReserved || inventory.vms.some((vm) => vm.name === name))
       return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {

@@ -27,7 +27,7 @@ export function testRunOf(folder: string): string | undefined {
 
 /**
  * Returns the restore test sandbox for an ESXi host. It boots backups as VMs without network cards or host devices.
- * Each test VM is identified by its folder, because the folder is created before the VM.
+ * Tests are listed by their datastore folders, because an interrupted test might have a folder but no VM yet.
  */
 export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' | 'restore'> {
   const {esxi, service} = context
@@ -105,8 +105,8 @@ function testGuest(context: Context, folder: string, expectsTools: boolean): Tes
 }
 
 /**
- * Checks that the VM of a restore test is isolated. The device list comes from the ESXi host, in case filtering the
- * `.vmx` file missed a device.
+ * Checks that the VM of a restore test is isolated. Network cards and host devices were already removed from its `.vmx`
+ * file. In case one was missed, this asks the ESXi host which devices the VM really has.
  */
 function checkIsolated(esxi: Esxi, vm: Vm, folder: string): Async<void> {
   return readHardware(esxi, vm.ref).andThen(({connections, disks}) => {

@@ -19,7 +19,7 @@ export interface Swap {
 
 /**
  * Replaces the original VM with an uploaded VM in the ESXi inventory. If the host refuses a step, the original is
- * registered again. Fails like `Esxi.task`, with `isPartial` if the outcome is unknown.
+ * registered again. Returns the failures of `Esxi.task`, with `isPartial` set if the outcome is unknown.
  */
 export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string): Async<Vm> {
   const {original} = swap

@@ -11,8 +11,8 @@ import {restoredVmx, type RestoredVmx} from '../format/restored-vmx.js'
 import type {Pieces} from '../format/windows.js'
 
 /**
- * Writes the files of a VM as sparse files into a folder on this machine. The `.vmx` file appears only if the backup is
- * intact. Fails like `readArchive` and `tryFiles`.
+ * Restores the files of a VM as sparse files into a folder on this machine. The VM's `.vmx` file appears there only if
+ * the backup is intact. Passes on the failures of `readArchive` and `tryFiles`.
  */
 export function restoreToFolder(
   {open}: BackupData,

@@ -84,7 +84,7 @@ export function uploadVm(context: Context, order: UploadRequest): Async<Uploaded
 
 /**
  * Extends the error of a failed upload to mention the incomplete folder left on the ESXi host. If the connection was
- * lost, the hint says to rerun the restore, which deletes that folder.
+ * lost, the hint says to rerun the restore, because a rerun deletes that folder.
  */
 function withLeftover(failed: Failure, folder: string): Failure {
   if (!isOutcomeUnknown(failed))
@@ -178,8 +178,8 @@ function retried<T>({session, signal}: Esxi, attempt: () => Async<T>): Async<T> 
 }
 
 /**
- * Chooses the datastores for a restored VM. Each file goes to the datastore named in the backup. If the host has no
- * such datastore, the one with the most free space is used.
+ * Chooses the datastores for a restored VM. By default, each file goes to the datastore named in the backup or, if the
+ * host lacks it, to the one with the most free space.
  */
 function chooseDatastores(
   {esxi, settings}: Context,

@@ -145,7 +145,7 @@ describe('file backups', () => {
         expect(parent.entries.map(({isFolder, name}) => [name, isFolder])).to.deep.equal([['source', true]])
         fs.renameSync(trip, lab.at('elsewhere'))
         fs.symlinkSync(lab.at('elsewhere'), trip)
-        expect((await failed(lab.restorePath('trip/cat.jpg'))).message).to.contain('is a symbolic link')
+        expect((await failed(lab.restorePath('trip/cat.jpg'))).message).to.contain('is now a symbolic link')
         fs.rmSync(trip)
         await succeeded(lab.restorePath('trip/cat.jpg'))
         expect([fs.readFileSync(file).equals(photo), fs.statSync(trip).mode & 0o777]).to.deep.equal([true, 0o710])

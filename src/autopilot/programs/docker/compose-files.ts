@@ -97,7 +97,7 @@ function volumePaths(
     const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
     if (missing.length > 0) {
       return fail('not-found', `volume ${missing.join(', ')} does not exist`, {
-        hint: 'If the Compose project is new, start it once with docker compose up -d; otherwise the data in the volume is lost',
+        hint: 'If the Compose project is new, start it once with docker compose up -d. If it is not new, the data in the volume is gone',
       })
     }
 

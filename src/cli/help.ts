@@ -52,7 +52,7 @@ export class ProgramHelp extends Help {
   protected override async showTopicHelp(topic: Interfaces.Topic): Promise<void> {
     await super.showTopicHelp(topic)
     if (topic.name !== 'autopilot') return
-    const rows = FIRST_STEPS['AUTOMATE BACKUPS, UPDATES AND MONITORING']
+    const rows: readonly (readonly [string, string])[] = FIRST_STEPS['AUTOMATE BACKUPS, UPDATES AND MONITORING']
     const width = Math.max(...rows.map(([task]) => task.length))
     this.log(`${this.#taskSection('COMMON TASKS', rows, width)}\n`)
   }

@@ -5,8 +5,6 @@ type Variables = Readonly<Record<string, string | undefined>>
 /** The environment variables that external programs inherit, such as paths, locale and proxy settings. */
 const PASSED =
   /^(?:PATH|HOME|USER|LOGNAME|SHELL|TERM|LANG|LANGUAGE|LC_\w+|TZ|TMPDIR|SSH_AUTH_SOCK|SSH_AGENT_PID|XDG_\w+|DBUS_SESSION_BUS_ADDRESS|DOCKER_\w+|COMPOSE_\w+|LIBVIRT_\w+|PYTHON\w*|NODE_EXTRA_CA_CERTS|APT_CONFIG|DPKG_\w+|(?:https?|no|all)_proxy)$/i
-/** Matches the environment variables with cloud storage credentials that restic reads. */
-const STORAGES = /^(?:AWS|AZURE|B2|GOOGLE|OS|RCLONE|RESTIC|ST)_/
 /**
  * The environment variables that hold credentials for each restic backend
  * (https://restic.readthedocs.io/en/stable/075_scripting.html).
@@ -37,8 +35,9 @@ export function programEnvironment(all: Variables, more: readonly string[] = [])
  * backend.
  */
 export function storageVariables(all: Variables): Readonly<Record<string, string>> {
+  const isForRestic = (name: string): boolean => name.startsWith('RESTIC_') || isStorageLogin(name)
   return Object.fromEntries(
-    Object.entries(all).flatMap(([name, value]) => (STORAGES.test(name) && value !== undefined ? [[name, value]] : [])),
+    Object.entries(all).flatMap(([name, value]) => (isForRestic(name) && value !== undefined ? [[name, value]] : [])),
   )
 }
 

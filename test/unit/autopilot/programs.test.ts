@@ -3,7 +3,7 @@ import {ok} from 'neverthrow'
 import {Readable} from 'node:stream'
 import {TarListing} from '../../../src/autopilot/programs/tar.js'
 import fs from 'node:fs'
-import {programEnvironment} from '../../../src/autopilot/programs/environment.js'
+import {programEnvironment, storageVariables} from '../../../src/autopilot/programs/environment.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {strictShellArguments} from '../../../src/autopilot/programs/strict-shell.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
@@ -41,6 +41,11 @@ describe('programs', () => {
     // Without these variables, apt would change this machine instead of the chosen folder.
     const packages = {APT_CONFIG: '/srv/apt.conf', DPKG_ADMINDIR: '/srv/dpkg'}
     expect(programEnvironment({...packages, HOMELAB_TOKEN: 'x'})).to.deep.equal(packages)
+  })
+
+  it('restic inherits the credentials of every storage backend, but no other secrets', () => {
+    const credentials = {AWS_PROFILE: 'a', B2_ACCOUNT_KEY: 'b', MINIO_SECRET_KEY: 'c', RESTIC_CACERT: '/ca.pem'}
+    expect(storageVariables({...credentials, HOMELAB_TOKEN: 'x'})).to.deep.equal(credentials)
   })
 
   it("a user's pipeline fails if any command fails, but not if a search finds nothing", async () => {

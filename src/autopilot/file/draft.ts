@@ -62,7 +62,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
-    '  #restore_testing: {schedule: monthly}  # automatic restore tests',
+    '  restore_testing: {schedule: monthly}  # restores three services into a sandbox',
     ...(draft === undefined ? [] : ['  system_files: true  # fstab, kernel options and more of the nodes, over SSH']),
     copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),

@@ -70,46 +70,27 @@ export function stateAlert(body: string): ProblemAlert {
   return {event: 'disk_space_warning', name: 'state of the autopilot', title: 'cannot be saved', body, nextStep: step}
 }
 
-/**
- * Matches one shell argument, either plain or in single quotes. Punctuation at the end of a plain argument is treated
- * as part of the surrounding sentence.
- */
-const WORD = String.raw`(?:[\w@%+=:,./-]*[\w@%+=/-]|'[^'\n]*'(?:\\''[^'\n]*')*)`
-const SINGLE_COMMAND = new RegExp(String.raw`^: homelab(?: ${WORD})+(?=$|\n|\.(?:\s|$))`)
+const COMMAND = /\bhomelab [a-z]/
 
-/**
- * Converts an error hint that was written for the terminal into alert text and one suggested command. The hint's first
- * suggestion is used if it is a single `homelab` command. All other sentences with `homelab` commands are dropped,
- * including pipes and loops. Never pass text from a server or guest, which could suggest a harmful command.
- */
-export function splitAdvice(advice: string): {readonly explanations: string[]; readonly step?: NextStep} {
-  // Extract only the first `homelab` command from the error hint. A later one could be part of a quoted file or guest
-  // name.
-  const start = advice.indexOf(': homelab ')
-  const [command] = (start === -1 ? null : SINGLE_COMMAND.exec(advice.slice(start))) ?? []
-  if (command === undefined) return {explanations: explanationsIn(advice)}
-  const before = sentencesOf(advice.slice(0, start))
-  const step = `${before.pop() ?? 'Run'}${command}` as NextStep
-  const after = advice.slice(start + command.length).replace(/^\./, '')
-  return {explanations: explanationsIn([...before, after].join('\n')), step}
-}
-
-function sentencesOf(text: string): string[] {
-  return text.split(/\n|(?<=\.) (?=[A-Z])/).flatMap((sentence) => sentence.trim() || [])
-}
-
-function explanationsIn(text: string): string[] {
-  return sentencesOf(text).filter((sentence) => !/\bhomelab [a-z]/.test(sentence))
+interface SplitAdvice {
+  /** The sentences of the advice that contain no `homelab` command. */
+  readonly explanations: string[]
+  readonly hasCommand: boolean
+  /** The first sentence with a `homelab` command. Absent unless that command is trusted. */
+  readonly step?: NextStep
 }
 
 /**
- * Returns the text and the suggested command for an alert about a failure. `fallback` is suggested if the failure's
- * hint does not contain a suitable command.
+ * Splits advice that was written for the terminal into the text of an alert and one suggested command. Advice can
+ * contain file names and error output, in which an attacker could plant a command. So an alert only suggests commands
+ * that the caller lists.
+ * @param trusted command lines that were built without any text from a server, guest or backup
  */
-export function describeFailure(
-  {hint = '', message}: {readonly message: string; readonly hint?: string | undefined},
-  fallback: NextStep,
-): Pick<ProblemAlert, 'body' | 'nextStep'> {
-  const {explanations, step = fallback} = splitAdvice(hint)
-  return {body: [message, ...explanations].join('\n'), nextStep: step}
+export function splitAdvice(advice: string, trusted: readonly string[]): SplitAdvice {
+  const sentences = advice.split(/\n|(?<=\.) (?=[A-Z])/).flatMap((sentence) => sentence.trim() || [])
+  const explanations = sentences.filter((sentence) => !COMMAND.test(sentence))
+  const suggestion = sentences.find((sentence) => COMMAND.test(sentence))?.replace(/\.$/, '')
+  if (suggestion === undefined) return {explanations, hasCommand: false}
+  const isTrusted = trusted.includes(suggestion.slice(suggestion.search(COMMAND)))
+  return {explanations, hasCommand: true, ...(isTrusted && {step: suggestion as NextStep})}
 }

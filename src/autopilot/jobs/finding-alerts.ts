@@ -1,4 +1,5 @@
 import type {Autopilot} from '../autopilot.js'
+import {restoreCommand} from '../catalog/changes/wording.js'
 import {canAcknowledge, isDataLoss} from '../catalog/findings.js'
 import type {Finding, FindingKind} from '../catalog/records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
@@ -38,16 +39,17 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
 export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
   const {destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
-  const {explanations, step} = splitAdvice(finding.nextStep)
+  const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
   const lines = [message, ...explanations]
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
   if (holds.length > 0) lines.push(`Finding ${id} protects the last backup made before this change from deletion.`)
-  else if (step !== undefined && canAcknowledge(finding))
+  else if (hasCommand && canAcknowledge(finding))
     lines.push(`Finding ${id} stays open until it is fixed or acknowledged.`)
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
-  const fallback = canAcknowledge(finding)
-    ? nextStep(purpose, 'autopilot', 'ack', id)
-    : nextStep('To see more', 'autopilot', 'status')
+  const fallback =
+    canAcknowledge(finding) && !hasCommand
+      ? nextStep(purpose, 'autopilot', 'ack', id)
+      : nextStep('To see more', 'autopilot', 'status')
   const lastRun = autopilot.state.lastStep(name, destination === undefined ? 'backup' : 'copy')
   return {
     ...subjectOf(finding),
@@ -59,6 +61,18 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
     nextStep: step ?? fallback,
     outage: kind === 'backup-too-old' ? outageBehind(autopilot, lastRun) : undefined,
   }
+}
+
+/**
+ * Returns the commands that the alert for a backup problem is allowed to suggest. None of them overwrites data. If the
+ * fix needs another command, the alert points to `homelab autopilot status`, which prints the complete advice.
+ */
+function safeCommands({destination, holds = [], service}: Finding): string[] {
+  const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
+  const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
+  const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, true)])
+  const others = [...backups, 'deploy', 'estimate', 'status', 'validate --online']
+  return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }
 
 function eventOf({kind, severity}: Finding): ProblemEvent {

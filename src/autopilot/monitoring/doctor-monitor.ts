@@ -135,7 +135,9 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', '
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
   const {check, evidence, fix = '', message, severity, subject} = finding
-  const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`)
+  // The rules of `doctor` build each fix as a whole command line, with every name quoted.
+  const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
+  const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
   return {

@@ -9,7 +9,7 @@ import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {describeFailure, nextStep} from '../channels/alert.js'
+import {nextStep, splitAdvice} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {outageBehind, reportedOutage} from './outages.js'
 
@@ -201,9 +201,16 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   private queueAlert(run: string, name: string, notice: Notice): void {
     const outbox = this.autopilot.part(Outbox)
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
-    const details = nextStep('To see more', 'autopilot', 'runs', run)
+    const {hint = '', message} = notice.failure
+    const {explanations, step} = splitAdvice(hint, [`homelab autopilot resume ${run}`])
     const outage = outageBehind(this.autopilot, this.autopilot.state.step(run, name))
-    outbox.queue({event: notice.event, name, outage, ...describeFailure(notice.failure, details)})
+    outbox.queue({
+      event: notice.event,
+      name,
+      outage,
+      body: [message, ...explanations].join('\n'),
+      nextStep: step ?? nextStep('To see more', 'autopilot', 'runs', run),
+    })
   }
 
   private async step(run: string, target: Target, options: Options): Promise<Result<T, Failure>> {

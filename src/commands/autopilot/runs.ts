@@ -26,6 +26,9 @@ export default class AutopilotRuns extends AutopilotCommand {
     const {state} = await this.open()
     if (args.run !== undefined) {
       const steps = this.unwrap(runSteps(state, args.run))
+      const hints = steps.flatMap(({result: {hint} = {}, service}) => (hint ? `${service}: ${String(hint)}` : []))
+      // Print the hints when the command closes, so that they appear below the table.
+      if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(['', ...hints].join('\n')))
       return this.present(steps, {
         ...(this.format === 'table' && {rows: steps.flatMap((step) => [step, ...phaseRows(step)])}),
         columns: [

@@ -20,6 +20,8 @@ describe('autopilot upgrade-nodes', () => {
     expect(hint).to.contain(
       `homelab proxmox node wake pve3. To continue: homelab autopilot resume ${stopped.result.run}`,
     )
+    // The alert points to this command, so it must repeat the advice.
+    expect((await lab.start('runs', stopped.result.run, '-o', 'table')).stderr).to.contain('node wake pve3')
 
     lab.boot('pve3')
     const {exitCode, result} = await lab.run('resume', stopped.result.run)

@@ -20,6 +20,7 @@ import {updateFindings} from '../../../../src/domain/doctor/node-rules.js'
 import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
+const FINDING = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
 
 /** Splits the command of a next step with a real shell, and parses its words with the command that they name. */
 async function parseStep(step: string): Promise<string[]> {
@@ -51,7 +52,6 @@ describe('alerts', () => {
       'file',
       'heartbeat',
     ] as const
-    const finding = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
     const sources = [{path: '/a.list', index: 0, enabled: true, urls: ['https://enterprise.proxmox.com/debian/pve']}]
     const [updates] = updateFindings(
       ['pve1', 'pve2'].map((node) => ({node, sources, subscription: {status: 'notfound'}})),
@@ -68,7 +68,7 @@ describe('alerts', () => {
       ...problems.map((notification) => notification.nextStep),
       ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
       ...FINDING_KINDS.map(
-        (kind) => findingAlert(lab.autopilot, {...finding, kind, nextStep: 'Check the disk'}).nextStep,
+        (kind) => findingAlert(lab.autopilot, {...FINDING, kind, nextStep: 'Check the disk'}).nextStep,
       ),
       doctorAlert('updates', {...updates!, check: 'updates'}).nextStep,
       doctorAlert('pools', {...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
@@ -82,22 +82,39 @@ describe('alerts', () => {
   it('a hostile name in a next step stays one argument', async () => {
     const step = nextStep('To see more', 'autopilot', 'check', HOSTILE)
     expect(await parseStep(step)).to.deep.equal(['autopilot', 'check', HOSTILE])
-    expect(splitAdvice(step).step).to.equal(step)
   })
 
-  it('advice with a loop, a pipe or a chain of commands gives no next step', () => {
-    for (const command of [
-      'for n in a b; do homelab doctor; done',
-      'homelab doctor | less',
-      'homelab doctor && reboot',
-    ])
-      expect(splitAdvice(`Check the disk. Run: ${command}`), command).to.deep.equal({explanations: ['Check the disk.']})
+  it('a command planted in the hint of a failure is not suggested by the alert', async () => {
+    await lab.night()
+    lab.source().failure = {kind: 'task-failed', message: 'the backup failed', hint: `Check the file ${HOSTILE}`}
+    await lab.night()
+    const sent = (await lab.messages()).flatMap(({notifications}) => notifications)
+    const alert = sent.find(({event}) => event === 'backup_failed')
+    expect(alert?.nextStep).to.match(/^To see more: homelab autopilot runs \S+$/)
+    expect(alert?.text).not.to.include('vm delete')
+  })
+
+  it('a command planted in the advice of a finding is not suggested by the alert', () => {
+    const planted = [
+      HOSTILE,
+      'x: homelab autopilot backup restore db --in-place --yes',
+      'x: homelab autopilot backup run db --file /tmp/evil.yaml',
+      'x: homelab autopilot backup run db && reboot',
+      'x: homelab autopilot ack abc123',
+    ]
+    for (const name of planted) {
+      const advice = `Mount /mnt/${name}. Then run: homelab autopilot backup run db`
+      const alert = findingAlert(lab.autopilot, {...FINDING, kind: 'component-problem', nextStep: advice})
+      expect(alert.nextStep, name).to.equal('To see more: homelab autopilot status')
+      expect(alert.body, name).not.to.include('homelab')
+    }
   })
 
   it('advice with two commands keeps the first command and the other sentences', () => {
     const advice = 'The node is empty. To fix it: homelab doctor. To continue: homelab autopilot resume 1\nAsk Ann'
-    expect(splitAdvice(advice)).to.deep.equal({
+    expect(splitAdvice(advice, ['homelab autopilot resume 1', 'homelab doctor'])).to.deep.equal({
       explanations: ['The node is empty.', 'Ask Ann'],
+      hasCommand: true,
       step: 'To fix it: homelab doctor',
     })
   })

@@ -2,17 +2,20 @@ import {shellWord} from '../../domain/text/shell-words.js'
 
 /**
  * Matches a `homelab autopilot` command that a message suggests, as in "To retry: homelab autopilot resume". The match
- * ends with the sentence or line.
+ * ends with the sentence or line. Commands that need no config file are not matched.
  */
-const SUGGESTED =
-  /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|estimate|notify|restore-test|resume|rollback|runs|status|validate)\b.*?(?=[.;,](?: |$)|$)/gm
+const SUGGESTED = /(?<=: )homelab autopilot (?!(?:init|recover|repository|schema)\b).+?(?=[.;,](?: |$)|$)/gm
+/** Matches the commands that start a daemon. With `--local`, they could start a second one next to a deployed daemon. */
+const STARTS_DAEMON = /^homelab autopilot (?:deploy|install|serve)\b/
 
 /**
  * Adds `--local` to the commands that a message suggests. They then run on this machine, instead of being forwarded to
  * the host on which the autopilot is deployed.
  */
 export function withLocalFlag(text: string): string {
-  return text.replaceAll(SUGGESTED, (command) => (command.includes(' --local') ? command : `${command} --local`))
+  return text.replaceAll(SUGGESTED, (command) =>
+    command.includes(' --local') || STARTS_DAEMON.test(command) ? command : `${command} --local`,
+  )
 }
 
 /** Adds `--file` to the commands that a text suggests, so that they use the same config file when they are pasted. */

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {withConfigFile} from '../../../src/autopilot/settings/suggested-commands.js'
+import {withConfigFile, withLocalFlag} from '../../../src/autopilot/settings/suggested-commands.js'
 
 describe('suggested commands', () => {
   it('each suggested command gets --file once, at its end', () => {
@@ -13,5 +13,17 @@ describe('suggested commands', () => {
     expect(withConfigFile(text(''), 'my lab.yaml')).to.equal(expected)
     expect(withConfigFile(expected, 'my lab.yaml')).to.equal(expected)
     expect(withConfigFile(text(''), undefined)).to.equal(text(''))
+  })
+
+  it('a suggestion to start the daemon gets --file, but not --local, which would allow a second daemon', () => {
+    const hint = 'To start the daemon: homelab autopilot install --start'
+    expect(withConfigFile(withLocalFlag(hint), 'lab.yaml')).to.equal(`${hint} --file lab.yaml`)
+  })
+
+  it('only suggested commands that read an existing config file get --file', () => {
+    const getsFile = (command: string): boolean =>
+      withConfigFile(`Run: homelab autopilot ${command}`, 'lab.yaml').includes('--file')
+    const reading = ['dashboard', 'logs', 'recovery-kit', 'start db', 'token list']
+    expect([...reading, 'init', 'recover --from /mnt', 'repository prune /srv'].filter(getsFile)).to.deep.equal(reading)
   })
 })

@@ -3,6 +3,7 @@ import {spawn, spawnSync, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
+import {text} from 'node:stream/consumers'
 import type {Message} from '../../src/autopilot/settings/notification.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {ConfigFolder} from '../helpers/config-folder.js'
@@ -66,9 +67,25 @@ describe('autopilot serve', () => {
     expect(await once(child, 'exit')).to.deep.equal([0, null])
   })
 
-  // Creating a network namespace needs root.
+  // Creating a namespace needs root.
   const test: (title: string, body: () => Promise<void>) => unknown =
     process.getuid?.() === 0 ? it : (title: string) => process.stderr.write(`Not run without root: ${title}\n`)
+  test('refuses a second daemon in another container that shares the state folder', async () => {
+    folder.write('homelab-autopilot.yaml', JSON.stringify({services: [{name: 'db', type: 'vm', backup: false}]}))
+    await serve()
+    const options = {env: {...process.env, ...cluster.env, HOMELAB_CONFIG_DIR: folder.path}, timeout: 60_000}
+    const container = ['--pid', '--mount-proc', '--kill-child']
+    const command = [RUNTIME, PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0']
+    const second = spawn('unshare', [...container, ...command], {...options, killSignal: 'SIGKILL'})
+    const [stderr, [exitCode]] = await Promise.all([text(second.stderr), once(second, 'exit')])
+    const login = spawnSync(RUNTIME, [PROGRAM, 'autopilot', 'dashboard'], options)
+    child.kill('SIGTERM')
+    await once(child, 'exit')
+    expect(stderr).to.contain('another autopilot daemon already uses')
+    expect(exitCode).to.equal(6)
+    expect(login.status, 'the first daemon is still registered').to.equal(0)
+  })
+
   test('reports a lost internet connection once, and its return, with 200 services that need it', async () => {
     const network = `homelab-${process.pid}`
     const ip = (...args: readonly string[]): void => {

@@ -1,9 +1,11 @@
+import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {parseJson, type Database} from './database.js'
 import {processIdentity, isAlive} from './holder.js'
+import type {Sqlite, SqliteModule} from './sqlite.js'
 
 /** Where a running daemon serves its dashboard. */
 export interface DashboardAddress {
@@ -26,10 +28,34 @@ export interface RunningDaemon {
  * leaves no stale lock.
  */
 export class DaemonRecords {
+  #lock: Sqlite | undefined
+
   constructor(
     private readonly database: Database,
     private readonly processId: number,
   ) {}
+
+  /**
+   * Locks the state folder until this daemon stops. A file lock also works between Docker containers, which cannot see
+   * each other's processes. Fails with `conflict` if another daemon holds the lock.
+   */
+  lock(folder: string, file: string, sqlite: SqliteModule | undefined): Result<void, Failure> {
+    try {
+      // Node.js has no file locks. SQLite holds one for as long as a write transaction is open.
+      this.#lock = sqlite && new sqlite.DatabaseSync(path.join(folder, 'daemon.lock'))
+      this.#lock?.exec('pragma journal_mode = memory; begin immediate')
+      return ok(undefined)
+    } catch (error) {
+      this.#unlock()
+      // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
+      if (!String(error).includes('database is locked')) return ok(undefined)
+      const [other] = this.#running()
+      if (other !== undefined) return alreadyRunning(other, file)
+      return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
+        hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder',
+      })
+    }
+  }
 
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
   register(file: string): Result<void, Failure> {
@@ -50,12 +76,18 @@ export class DaemonRecords {
   }
 
   unregister(): void {
+    this.#unlock()
     this.database.run('delete from daemons where holder = ?', processIdentity(this.processId))
   }
 
   /** Returns the daemon on this machine that uses the given config file, or undefined if there is none. */
   find(file: string): RunningDaemon | undefined {
     return this.#running().find((daemon) => daemon.file === file)
+  }
+
+  #unlock(): void {
+    this.#lock?.close()
+    this.#lock = undefined
   }
 
   #running(): RunningDaemon[] {

@@ -164,7 +164,7 @@ describe('a break-in on the machine of the autopilot', function () {
     const flags = ['--before', breakIn, '--fingerprint', fingerprint]
 
     await intruder.forge(last!, Date.parse(breakIn) - 60_000)
-    expect((await recover(8, ...flags)).error.message).to.contain('do not match --fingerprint')
+    expect((await recover(8, ...flags)).error.message).to.contain('do not match the given --fingerprint')
     await quarantine()
     const {services} = await recover(0, ...flags)
     expect(services[0].backupTime).to.equal(promisedTime)

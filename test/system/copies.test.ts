@@ -300,7 +300,7 @@ describe('copies', () => {
     expect([restored.status, lab.difference(lab.at('restored'))], restored.stderr).to.deep.equal([0, ''])
     fs.rmSync(lab.at('attic.password'))
     const {result} = await lab.run('backup', 'restore', 'photos', '--from', 'attic', '--to', lab.at('again'))
-    expect(result.error.message).to.contain(`the password of ${lab.at('attic')} is missing`)
+    expect(result.error.message).to.contain(`the password file of the repository ${lab.at('attic')} is missing`)
     expect(fs.existsSync(lab.at('attic.password'))).to.equal(false)
   })
 

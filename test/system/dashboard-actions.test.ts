@@ -184,7 +184,7 @@ describe('actions of the dashboard', () => {
     const form = formIn((await site.visit(path)).page)
     const {page, status} = await site.visit(path, sent({body: {...form, answer: 'git'}}))
     expect(status).to.equal(409)
-    expect(page).to.contain('the name was wrong')
+    expect(page).to.contain('the name you typed to confirm does not match')
     expect((await effects())[0]).to.equal(before[0])
   })
 })

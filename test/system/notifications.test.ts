@@ -265,7 +265,7 @@ describe('channels', () => {
       const hung = channelOf('command', {command: ['sleep', '1000']}).send(message, programs)
       await new Promise(setImmediate)
       clock.tick(60_000)
-      expect((await hung)._unsafeUnwrapErr().message).to.equal('sleep did not end in time')
+      expect((await hung)._unsafeUnwrapErr().message).to.equal('sleep timed out')
     } finally {
       clock.restore()
       server.close()

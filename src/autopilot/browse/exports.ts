@@ -38,7 +38,7 @@ export function chooseExport(autopilot: Autopilot, service: ServiceSettings, bef
     }
 
     if (chosen.error.kind !== 'not-found') yield* err(chosen.error)
-    return fail('not-found', 'the autopilot has no export of the cluster yet', {
+    return fail('not-found', 'the autopilot has not exported the cluster configuration yet', {
       hint: `The daemon stores an export every day. To store one now: homelab autopilot backup run ${service.name}`,
     })
   })
@@ -78,7 +78,7 @@ export function readTexts(autopilot: Autopilot, service: ServiceSettings, backup
     .andThen((stream) => stream.read(collect))
     .mapErr((failed) =>
       isTooLarge
-        ? failure('check-failed', `backup ${backup.id} is too large for an export of the cluster configuration`)
+        ? failure('check-failed', `backup ${backup.id} is too large to be an export of the cluster configuration`)
         : failed,
     )
     .map(() => files)

@@ -60,17 +60,17 @@ export function findPath(
       if (dumped !== undefined) {
         return fail(
           'not-found',
-          `${shortBackupId(backup.id)} has a dump instead of the files of ${dumped.name}, which is a database`,
+          `${shortBackupId(backup.id)} contains a dump of the database ${dumped.name}, not its files`,
           {
-            hint: `To load the dump, restore ${service.name} with --in-place and without --path. To get the dump as a file: --path ${dumped.paths?.[0]}`,
+            hint: `To restore the database, restore ${service.name} with --in-place and without --path. To get only the dump file, use --path ${dumped.paths?.[0]}`,
           },
         )
       }
 
-      const base =
+      const relativePathNote =
         isExact || service.paths.length === 0 ? '' : `Relative paths are resolved from ${service.paths.join(' or ')}. `
       return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
-        hint: `${base}For a deleted file, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
+        hint: `${relativePathNote}If the file was deleted, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
       })
     }
 

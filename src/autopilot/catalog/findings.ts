@@ -94,6 +94,9 @@ export function adviceFor(finding: Finding): string[] {
   const {holds = [], id, kind, nextStep} = finding
   if (!canAcknowledge(finding)) return [nextStep]
   const held = holds.length === 0 ? '' : 'The last backup before this change is held (kept from deletion). '
-  const when = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
-  return [nextStep, `${held}${when}: homelab autopilot ack ${id}`]
+  const howToClose =
+    kind === 'replica-damaged'
+      ? `To close this finding: homelab autopilot ack ${id}`
+      : `If this is expected: homelab autopilot ack ${id}`
+  return [nextStep, held + howToClose]
 }

@@ -111,7 +111,8 @@ function problemOf(
   replicas: readonly LocatedReplica[],
 ): string | undefined {
   if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
-  if (isThere === undefined) return 'cannot locate the disks of the guest; check its node'
+  if (isThere === undefined) return "cannot tell where the guest's disks are stored; check that its node is online"
   if (isThere || best !== undefined || replicas.length === 0) return undefined
-  return `no backup would survive (lost: ${replicas.map(({destination}) => destination).join(', ')})`
+  const lostDestinations = replicas.map(({destination}) => destination).join(', ')
+  return `no backup would survive (lost: ${lostDestinations})`
 }

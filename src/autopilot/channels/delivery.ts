@@ -15,7 +15,12 @@ import {nextStep, type Alert} from './alert.js'
 const RETRY_MS = 30_000
 /** If a channel has queued notifications with more than this many different causes, they are sent as one digest. */
 const MAX_SEPARATE = 3
-const REJECTED = nextStep('This channel rejected the text of the alert. To read it', 'autopilot', 'notify', '--history')
+const REJECTED = nextStep(
+  'This channel rejected the text of the alert. To read the full alert',
+  'autopilot',
+  'notify',
+  '--history',
+)
 /** The fractional part of the golden ratio. Its multiples, modulo 1, spread evenly between 0 and 1. */
 const GOLDEN = 0.618_033_988_749_895
 

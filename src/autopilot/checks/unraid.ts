@@ -14,7 +14,7 @@ interface ServerCheck extends HealthCheck {
 
 const FAULTS: ReadonlyMap<string, string> = new Map([
   ['DISK_DSBL', 'is disabled'],
-  ['DISK_INVALID', 'is invalid until it has been rebuilt'],
+  ['DISK_INVALID', 'has no valid data until Unraid has rebuilt it'],
   ['DISK_NP_DSBL', 'is missing and disabled in the array'],
   ['DISK_NP_MISSING', 'is missing'],
   ['DISK_WRONG', 'was replaced by an unexpected disk'],

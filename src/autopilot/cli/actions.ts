@@ -127,10 +127,10 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         const choice = MUTES.find(([hours]) => hours === wanted)
         if (choice === undefined)
           return fail('usage', `cannot mute ${name} for "${wanted}"`, {hint: 'Choose a duration from the list'})
-        const [value, words] = choice
+        const [value, forHowLong] = choice
         const flags = value === '' ? [] : value === 'off' ? ['--off'] : ['--for', `${value}h`]
         return ok({
-          text: value === 'off' ? `would unmute alerts for ${name}` : `would mute alerts for ${name} ${words}`,
+          text: value === 'off' ? `would unmute alerts for ${name}` : `would mute alerts for ${name} ${forHowLong}`,
           command: command('mute', name, ...flags),
           label: value === 'off' ? 'Unmute' : 'Mute',
           fields: [{name: 'for', label: 'How long', value, options: MUTES}],

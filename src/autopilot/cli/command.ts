@@ -480,9 +480,9 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
     if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
-    const kept = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
+    const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver())
-      await this.warning(`cannot send alerts to ${channel}: ${reason}${kept}`)
+      await this.warning(`cannot send alerts to ${channel}: ${reason}${queueNote}`)
   }
 
   /** Executes a run with a progress display, and prints the result for each service. */
@@ -522,8 +522,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     // After the backups, a separate run copies them to other destinations. If the backup run has ended, it was the copy
     // run that was interrupted, so suggest `resume` without the backup run's ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
-    if (isStopped && !autopilot.state.isTemporary)
-      this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
+    const resumeCommand = isOver ? 'homelab autopilot resume' : `homelab autopilot resume ${run}`
+    if (isStopped && !autopilot.state.isTemporary) this.note(`to continue: ${resumeCommand}${this.fileWords}`)
     // Do not print the run's full report if another process is executing some of its steps. The report would lack the
     // results of those steps.
     const isShared = results.some(
@@ -573,7 +573,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
     const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
     await this.warning(
-      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}; to exclude a guest, add it to services as: ${example}`,
+      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}. To exclude a guest on purpose, add it to services as: ${example}`,
     )
   }
 

@@ -25,9 +25,9 @@ const columns: readonly Column<Row>[] = [
 
 /** Explains how the amount of data that changes between two backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
-  backups: 'measured in earlier backups',
-  times: 'roughly estimated from the modification times of files',
-  assumed: `assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
+  backups: 'The amount of changed data was measured in earlier backups',
+  times: 'The amount of changed data was roughly estimated from file modification times',
+  assumed: `The amount of changed data is assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
 
 /** Formats the estimate of the space that backups need as a table, with notes on its accuracy and a recommendation. */
@@ -38,7 +38,7 @@ export function estimateText(
   if (services.length === 0) return 'no backups to estimate'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
     const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
-    return names.length === 0 ? [] : `Changes ${text}: ${names.join(', ')}`
+    return names.length === 0 ? [] : `${text}: ${names.join(', ')}`
   })
   const sum = {
     service: 'total',

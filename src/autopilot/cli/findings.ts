@@ -90,8 +90,10 @@ export async function reportSpace(
     if (lack !== undefined) await command.warning(`${lack.message}. ${lack.nextStep}`)
     else if (space !== undefined && forecast.neededBytes !== undefined) {
       const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
-      const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
-      fitting.push(`the backups will fit in ${space.folder}: they will use about ${share}% of the space${without}`)
+      const uncountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+      fitting.push(
+        `the backups will fit in ${space.folder}: they will use about ${share}% of the space${uncountedNote}`,
+      )
     }
   }
 
@@ -109,7 +111,7 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
     ? 'root on this machine can delete everything in a folder, including backups'
     : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested for immutability'
   return [
-    `${name} cannot be proven immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,
+    `cannot verify that ${name} is immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,
   ]
 }
 

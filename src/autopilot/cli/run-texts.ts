@@ -59,8 +59,12 @@ export const UPDATES: RunTexts<UpdateResult> = {
 
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
-  done: ({restored, service, time, wayBack}) =>
-    `${service}: rolled back to its ${hasOnlyImages(service, wayBack) ? 'images' : 'state'} from ${asTime(time)}${restored ? `\n${restored.summary}` : ''}`,
+  done: ({restored, service, time, wayBack}) => {
+    const headline = hasOnlyImages(service, wayBack)
+      ? `${service}: rolled back to its images from ${asTime(time)}`
+      : `${service}: rolled back to its state from ${asTime(time)}`
+    return restored ? `${headline}\n${restored.summary}` : headline
+  },
   nothing: 'nothing to roll back',
 }
 
@@ -100,13 +104,16 @@ export function backupPreviewText({delete: expired, destination, service}: Backu
 
 /** Describes a planned test for `restore-test --dry-run`. */
 export function testPreviewText({backup, place, service}: TestPreview): string {
-  return `would test the restore of ${service} from ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`}`
+  const preview = `would test the restore of ${service} from ${shortBackupId(backup)}`
+  return place === undefined ? preview : `${preview} in ${place}`
 }
 
 /** Describes a planned update for `update --dry-run`. */
 export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, updates}: UpdatePreview): string {
-  const age = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
-  const lines = [`would install the updates of ${service}${age}, and roll back if the service is unhealthy afterwards`]
+  const minAgeClause = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
+  const lines = [
+    `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,
+  ]
   if (backupTo === false)
     lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')
   else if (backupTo !== undefined)

@@ -158,7 +158,10 @@ export class DaemonRuns {
       names.length > 0 ? names.includes(service.name) : REQUESTABLE[kind]?.(service) === true,
     )
     if (chosen.length === 0)
-      return fail('refused', `cannot start the ${kind}: no service was named, and no service is configured for it`)
+      return fail(
+        'refused',
+        `cannot start the ${kind}: no service has this kind of job enabled, and the request names no service`,
+      )
     return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
   }
 

@@ -32,7 +32,8 @@ interface Planned {
 }
 
 const MAX_REMEMBERED = 100
-const WRONG_NAME = 'Nothing was started, because the name was wrong. Type the name exactly as shown.'
+const WRONG_NAME =
+  'Nothing was started, because the name you typed to confirm does not match. Type the name exactly as shown.'
 const CHANGED_PLAN =
   'Nothing was started, because the plan changed after it was shown. Review the plan above and confirm again.'
 

@@ -31,12 +31,12 @@ export const GAUGES = [
   {
     name: 'backup_ok',
     labelNames: ['service'],
-    help: '1 if the destination currently holds a recent, verified backup of the service and no problem finding is open, otherwise 0.',
+    help: '1 if the destination currently holds a recent, verified backup of the service and there are no unresolved backup problems, otherwise 0.',
   },
   {
     name: 'copy_ok',
     labelNames: ['service', 'place'],
-    help: '1 if the destination currently holds a recent, verified copy of the backup and has no open problem finding, otherwise 0.',
+    help: '1 if the destination currently holds a recent, verified copy of the backup and has no unresolved problems, otherwise 0.',
   },
   {
     name: 'findings_open',
@@ -45,7 +45,11 @@ export const GAUGES = [
   },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
-  {name: 'runs', labelNames: ['outcome'], help: 'Number of recorded autopilot runs by outcome: ok, failed or open.'},
+  {
+    name: 'runs',
+    labelNames: ['outcome'],
+    help: 'Number of recorded autopilot runs by outcome: ok, failed or open (not finished).',
+  },
   {
     name: 'notifications_waiting',
     labelNames: ['channel'],

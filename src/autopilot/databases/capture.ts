@@ -84,7 +84,8 @@ export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage)
             continue
           }
 
-          const problem = `the database changed while its files were copied${obstacle === undefined ? '' : `, and ${obstacle.message}`}`
+          const changed = 'the database changed while its files were copied'
+          const problem = obstacle === undefined ? changed : `${changed}, and ${obstacle.message}`
           const wasIdle = database.engine === 'sqlite' && obstacle === undefined
           const writers = yield* writersOf(database.path!, host)
           const remedy = wasIdle ? 'The next backup makes a consistent copy' : remedyFor(service, writers, obstacle)
@@ -174,8 +175,9 @@ function captureDuringInterruption(
     )
     if (copied.isErr()) {
       await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
+      const pausedOrStopped = interruption.consistency === 'pause' ? 'paused' : 'stopped'
       const problem = {
-        problem: `cannot copy the database while its server is ${interruption.consistency === 'pause' ? 'paused' : 'stopped'}: ${copied.error.message}`,
+        problem: `cannot copy the database while its server is ${pausedOrStopped}: ${copied.error.message}`,
         remedy: 'Check the free space in /var/tmp',
       }
       return ok(reachable.map((outcome) => ({...outcome, problem})))

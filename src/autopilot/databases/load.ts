@@ -118,7 +118,7 @@ export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<str
     if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
       return fail(
         'not-supported',
-        'without a container, only root can isolate a temporary database server from the network',
+        'testing the dump needs root or a container, to isolate the temporary database server from the network',
       )
     const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
     const loaded = host

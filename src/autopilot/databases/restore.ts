@@ -77,15 +77,21 @@ export function prepareDatabases(
     for (const dump of dumps) {
       const directory = dump.path === undefined ? undefined : targets.pathOf(dump.path)
       if (directory === undefined) {
-        const where = `DIR${METADATA_FOLDER}/${DUMPS}/${dump.folder}`
-        warnings.push(`${titleOf(dump)} was not restored; restore with --to DIR, and load the dump in ${where}`)
+        const dumpFolder = `DIR${METADATA_FOLDER}/${DUMPS}/${dump.folder}`
+        warnings.push(
+          `${titleOf(dump)} was not restored; restore with --to DIR, and load the dump by hand from ${dumpFolder}`,
+        )
         continue
       }
 
       if (dump.container === undefined && /^0+:/.test(dump.user ?? ''))
-        return fail('refused', `the dump of ${titleOf(dump)} would be loaded as root, which is unsafe`, {
-          hint: 'Restore with --to DIR, and load the dump by hand',
-        })
+        return fail(
+          'refused',
+          `refusing to load the dump of ${titleOf(dump)} as root, because a dump can run commands`,
+          {
+            hint: 'Restore with --to DIR, and load the dump by hand',
+          },
+        )
       // Remove any temporary database server left by a killed restore, because it would keep writing to the data
       // directory.
       if (dump.container !== undefined) await removeScratchContainer(directory, host)

@@ -190,7 +190,7 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
   return found.andThen((mountPoint) => {
     if (mountPoint === undefined) return ok()
     return fail('refused', `no disk is mounted on ${mountPoint}, although /etc/fstab lists one`, {
-      hint: `Mount the disk: mount ${shellWord(mountPoint)}. To use the folder as it is: ${adoptCommand(destination)}`,
+      hint: `Mount the disk: mount ${shellWord(mountPoint)}. To use the folder without that disk: ${adoptCommand(destination)}`,
       details: {reason: 'folder-away', root},
     })
   })

@@ -61,9 +61,9 @@ function fileText(
   isUsed: boolean,
 ): string {
   const neededBytes = choice === 'chunks' ? chunks : archives
-  const condition = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
+  const evenWithRestic = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
   if (disk !== undefined && neededBytes > disk.bytes)
-    return `Keep fewer backups of files or use a larger disk: ${condition}the backups need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
+    return `Keep fewer backups of files or use a larger disk: ${evenWithRestic}the backups need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
   const spaceNote = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
   return choice === 'chunks'
     ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${spaceNote}.`
@@ -71,7 +71,8 @@ function fileText(
 }
 
 function guestText(choice: Choice, [archives, chunks]: readonly [number, number], isUsed: boolean): string {
+  const advice = isUsed ? 'Keep the Proxmox Backup Server for guests' : 'Use a Proxmox Backup Server for guests'
   return choice === 'chunks'
-    ? `${isUsed ? 'Keep the' : 'Use a'} Proxmox Backup Server for guests: it needs about ${formatSize(chunks)} instead of ${formatSize(archives)}.`
+    ? `${advice}: it needs about ${formatSize(chunks)} instead of ${formatSize(archives)}.`
     : 'Use vzdump for guests: a Proxmox Backup Server would save little space.'
 }

@@ -142,7 +142,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   }
 
   if (update['strategy'] === 'compose' && kind !== compose) {
-    const remedy = 'use type: docker with the folder of the Compose project'
+    const remedy = 'use "type: docker" for the service, and specify the folder of the Compose project'
     findings.push({
       path: [...at, 'update', 'strategy'],
       message: 'the compose strategy needs a Compose project',
@@ -170,11 +170,14 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
   const isRemote = hasDump && 'server' in database
   const login = hasDump ? ['user', 'password'] : []
   const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : ['engine', 'path']
+  const serverConflict = isRemote
+    ? 'this key cannot be used with the server key'
+    : 'this key cannot be used without the server key'
   const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password']
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
     .map((key): Finding => ({
       path: [...at, key],
-      message: `this key cannot be used ${hasDump ? `${isRemote ? 'with' : 'without'} the server key` : `with the ${String(engine)} engine`}`,
+      message: hasDump ? serverConflict : `this key cannot be used with the ${String(engine)} engine`,
       remedy: 'remove it',
     }))
   if (!isRemote && !('path' in database))
@@ -241,7 +244,7 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
     // its real type. So check its required settings here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
-      : [{path: [...at, name], message: 'is missing', remedy: `add ${name} to the notification channel`}]
+      : [{path: [...at, name], message: 'is missing', remedy: `add the ${name} setting to the notification channel`}]
   })
 }
 
@@ -285,8 +288,8 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
       return [
         {
           path: [...at, second],
-          message: `the secret ${name} has more than one source`,
-          remedy: 'keep only one source for the secret',
+          message: `the secret ${name} is set in more than one way`,
+          remedy: 'keep only one of the keys that set this secret',
         },
       ]
     }),

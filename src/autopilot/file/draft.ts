@@ -63,10 +63,12 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
     '  restore_testing: {schedule: monthly}  # restores three services into a sandbox',
-    ...(draft === undefined ? [] : ['  system_files: true  # fstab, kernel options and more of the nodes, over SSH']),
+    ...(draft === undefined
+      ? []
+      : ["  system_files: true  # backs up each node's fstab, kernel options, etc. over SSH"]),
     copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
-    set('updates', updates && {mode: updates}, '{mode: apply}', 'for services with update: {strategy: apt}'),
+    set('updates', updates && {mode: updates}, '{mode: apply}', 'applies to services that have an update setting'),
     'notifications:',
     ...channels.map((channel) => `  - ${inline(channel)}`),
     ...(channels.length > 0
@@ -105,7 +107,7 @@ function declarationLines(declarations: readonly Declaration[]): string[] {
 
 const BACKEND_REMARKS = {
   files: 'a full archive of the files every time; restic stores only changes',
-  restic: 'stores only changes; its generated password is in restic.password in the root folder',
+  restic: 'stores only changes; the generated password is in the file restic.password under backup.root',
 } as const
 const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", repository_password_file: ~/.homelab-copies}]'
 
@@ -144,7 +146,7 @@ export function guestLine({
   const remarks = [
     ...(sameNode ? ['backups stay on the same node'] : []),
     ...(hasHelperScript
-      ? [`update: {strategy: helper-script} updates its application, and ${HELPER_SCRIPT_WARNING}`]
+      ? [`to update its application, add update: {strategy: helper-script}, which ${HELPER_SCRIPT_WARNING}`]
       : []),
   ]
   return remarks.length === 0 ? inline(fields) : `${inline(fields)}  # ${remarks.join('; ')}`

@@ -88,10 +88,13 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
 
   for (const service of services) {
     if (service.type !== 'esxi' || hostFor(service, hosts) !== undefined) continue
-    const state = service.esxi_host === undefined ? 'is missing' : `is ${service.esxi_host}, which is not in esxi_hosts`
+    const message =
+      service.esxi_host === undefined
+        ? `the esxi_host setting of ${service.name} is missing`
+        : `the esxi_host setting of ${service.name} is ${service.esxi_host}, which is not in esxi_hosts`
     const remedy =
       names.length === 0 ? 'to add the host: homelab autopilot init --host esxi:ADDRESS' : `use ${names.join(' or ')}`
-    problems.push({message: `the esxi_host setting of ${service.name} ${state}`, remedy})
+    problems.push({message, remedy})
   }
 
   return problems

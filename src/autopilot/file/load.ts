@@ -246,7 +246,7 @@ export function findAutopilotFile(
   )
   if (found === undefined) {
     return hasProjectFile
-      ? fail('not-found', `${projectFile} is not approved yet`, {
+      ? fail('not-found', `the config file ${projectFile} is not approved yet`, {
           hint: `To use it: homelab config trust ${shellWord(projectFile)}`,
         })
       : fail('not-found', 'no autopilot config file found', {hint: 'To create one: homelab autopilot init'})
@@ -335,7 +335,7 @@ const REMEDIES = dictionary<string>({
   interval: 'use a duration, e.g. 60s',
   log_file: 'use an absolute path, e.g. /var/log/homelab-autopilot.log',
   name: 'use letters, digits, dots, dashes and underscores',
-  on: 'use failure, success, all, or events, e.g. backup_failed',
+  on: 'use failure, success, all, or event names such as backup_failed',
   plugin: 'use the name of a program in plugins.d, without its folder',
   path: 'use an absolute path, e.g. /mnt/backups',
   read_back: 'use a percentage or a size per month, e.g. 25% or 50GB, or 0 for none',

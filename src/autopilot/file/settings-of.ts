@@ -184,9 +184,12 @@ const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
     'password_env',
     'fingerprint',
     'verify_ssl',
-  ].map((key) => [`backup.proxmox_backup_server.${key}`, 'the value is read from the Proxmox storage'] as const),
+  ].map(
+    (key) =>
+      [`backup.proxmox_backup_server.${key}`, 'the autopilot reads this setting from the Proxmox storage'] as const,
+  ),
   ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
-  ['backup.direct_storage.shared', 'the value is read from the Proxmox storage'],
+  ['backup.direct_storage.shared', 'the autopilot reads this setting from the Proxmox storage'],
   ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
   ['backup.restore_testing.notifications.include_rto_metrics', 'notifications always include the restore time'],
 ]

@@ -276,9 +276,12 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
  * newest backup.
  */
 function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Failure {
-  const whose = service === name ? 'its restore' : `the restore of ${service}, which uses the same files,`
-  return failure('refused', `${name} was not backed up, because ${whose} was not completed`, {
-    hint: `To complete it: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
+  const message =
+    service === name
+      ? `${name} was not backed up, because its restore was not completed`
+      : `${name} was not backed up, because the restore of ${service}, which uses the same files, was not completed`
+  return failure('refused', message, {
+    hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
     details: {reason: 'restore-open', run},
   })
 }

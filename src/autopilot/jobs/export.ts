@@ -228,12 +228,14 @@ export function bundleNotes(autopilot: Autopilot): string[] {
     if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return []
     const where = destinationLabel(target)
     const newest = newestIntact(autopilot, target)
-    const step = `to store it: homelab autopilot backup run ${target.service.name}`
+    const command = `homelab autopilot backup run ${target.service.name}`
     const checked = state.rootId(checkKey(target))
     if (checked === KEPT) return []
-    if (newest === undefined) return `${where} has no recovery bundle; ${step}`
+    if (newest === undefined) return `${where} has no recovery bundle; to store it: ${command}`
     const validUntil = checked === FAILED ? newest.time : Math.max(newest.time, Number(checked) || 0) + GRACE_MS
-    return backupTime > validUntil ? `the recovery bundle in ${where} is older than its backups; ${step}` : []
+    return backupTime > validUntil
+      ? `the recovery bundle in ${where} is older than its backups; to update it: ${command}`
+      : []
   })
   return [...kept, ...outdated]
 }

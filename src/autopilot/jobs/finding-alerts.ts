@@ -28,7 +28,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'replica-damaged': (noun) => `damaged ${noun}`,
   'rows-lost': () => 'database lost most of its rows',
   'shared-disk': () => 'copies are not on a separate disk',
-  'size-dropped': () => 'backup is much smaller',
+  'size-dropped': () => 'backup is much smaller than before',
   'source-warning': () => 'backup finished with a warning',
 }
 
@@ -42,9 +42,10 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
   const lines = [message, ...explanations]
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
-  if (holds.length > 0) lines.push(`Finding ${id} protects the last backup made before this change from deletion.`)
+  if (holds.length > 0)
+    lines.push(`The last backup from before this change is protected from deletion (finding ${id}).`)
   else if (hasCommand && canAcknowledge(finding))
-    lines.push(`Finding ${id} stays open until it is fixed or acknowledged.`)
+    lines.push(`This problem (finding ${id}) stays open until it is fixed or acknowledged.`)
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand

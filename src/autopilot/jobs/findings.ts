@@ -184,7 +184,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
       severity: 'problem',
       message: `${count}${where}: ${damaged[0].reason}`,
       nextStep: isSuperseded
-        ? `The newest ${noun} is intact. Check the disk for errors`
+        ? `The newest ${noun} is intact, but check the disk for errors`
         : (serverRepairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
     })
   }
@@ -224,10 +224,10 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   // If listing the destination's backups failed, show that error as the reason why the backup is overdue. It is more
   // helpful than the status "not checked recently".
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
-  const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
+  const backupLabel = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
-    ? `the last ${what} is from ${zonedTimeFormatter(settings.timeZone)(newest.time)}`
-    : `there is no ${what} yet`
+    ? `the last ${backupLabel} is from ${zonedTimeFormatter(settings.timeZone)(newest.time)}`
+    : `there is no ${backupLabel} yet`
   return [
     {
       kind: 'backup-too-old',
@@ -305,10 +305,13 @@ function expireHolds(autopilot: Autopilot): void {
     if (expiry <= now) acknowledge(autopilot, finding)
     else if (isReminderDue(finding, now)) {
       catalog.saveFinding({...finding, remindedAt: now})
-      const held = counted(finding.holds?.length ?? 0, 'held backup')
-      const message = `${held} will expire on ${zonedTimeFormatter(settings.timeZone)(expiry)}, and can then be deleted. Reason for keeping: ${finding.message}`
+      const heldBackups = counted(finding.holds?.length ?? 0, 'backup')
+      const expiryDate = zonedTimeFormatter(settings.timeZone)(expiry)
+      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. Reason for the protection: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
-      autopilot.part(Outbox).queue({...reminder, title: 'held backup expires soon', severity: 'warning'})
+      autopilot
+        .part(Outbox)
+        .queue({...reminder, title: 'backup loses its deletion protection soon', severity: 'warning'})
     }
   }
 }
@@ -327,5 +330,5 @@ export function storeCommand({destination, service}: Target): string {
 export function serverRepairHint(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
-  return `Only the server of ${name} can repair the repository: run restic check --read-data there, and the repairs that it suggests. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+  return `${name} is immutable, so repair it on its server: run restic check --read-data there, and follow its advice. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
 }

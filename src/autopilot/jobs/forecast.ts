@@ -225,10 +225,9 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
     if (download === undefined) return []
     const {fullBytes, nowBytes} = download
     if (nowBytes === undefined || fullBytes === undefined)
-      return `${destination}: to see how much verification will download per month: homelab autopilot estimate`
+      return `${destination}: verifying backups downloads data. To see how much per month: homelab autopilot estimate`
     const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
-    const sizes = `about ${formatSize(nowBytes)} per month, and ${formatSize(fullBytes)} once the retention policy keeps its full number of backups`
-    return `${destination}: verification downloads ${sizes}${without}. To download less, change the read_back setting`
+    return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${without}. To download less, change the read_back setting`
   })
 }
 

@@ -70,7 +70,10 @@ export function whyNotImmutable(autopilot: Autopilot, target: Target): string | 
   const probes = probesOf(autopilot, target)
   if (probes === undefined) return `${name} has not been tested for immutability yet`
   const isProven = probes.provenAt !== undefined && Math.abs(autopilot.timing.now() - probes.provenAt) < PROOF_MS
-  return isProven ? undefined : `${name} ${probes.doubt ?? 'has not passed the immutability test in the last 3 days'}`
+  if (isProven) return undefined
+  return probes.doubt === undefined
+    ? `${name} has not passed the immutability test in the last 3 days`
+    : `${name} ${probes.doubt}`
 }
 
 async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isInteractive: boolean): Promise<void> {

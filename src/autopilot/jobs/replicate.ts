@@ -171,7 +171,10 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const {autopilot} = this
     const {destination, name, service} = target
     if (destination.isSynced)
-      return fail('not-supported', `${destination.name} gets its copies from a sync job on its backup server`)
+      return fail(
+        'not-supported',
+        `${destination.name} gets its copies from a sync job on its backup server, not from the autopilot`,
+      )
     const last = autopilot.state.lastStep(name, 'copy', run)
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
 

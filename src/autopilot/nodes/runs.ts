@@ -283,10 +283,10 @@ function hasChanged({outcome, result}: Step): boolean {
 
 const NODE_STATE_BY_PHASE: Readonly<Record<UpgradePhase, string>> = {
   check: 'Nothing was changed on the node',
-  drain: 'Some guests of the node may be on other nodes',
-  install: 'The guests of the node are on other nodes, and some updates may be missing',
-  installed: 'The guests of the node are on other nodes, and all updates are installed',
-  restart: 'The guests of the node are on other nodes, all updates are installed, and a restart was requested',
+  drain: 'Some guests may have been migrated to other nodes',
+  install: 'The guests were migrated to other nodes, and some updates may be missing',
+  installed: 'The guests were migrated to other nodes, and all updates are installed',
+  restart: 'The guests were migrated to other nodes, all updates are installed, and a restart was requested',
   return: 'The node is upgraded, but some of its guests may still be on other nodes',
 }
 

@@ -107,7 +107,7 @@ export function nextUpgradeStep(
   if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
   if (activity.guests.length > 0) {
     return fail('refused', `guests were started on ${node} during its upgrade: ${activity.guests.join(', ')}`, {
-      hint: `Move them first: homelab proxmox node drain ${node}`,
+      hint: `Migrate those guests first: homelab proxmox node drain ${node}`,
     })
   }
 
@@ -141,7 +141,7 @@ export function quorumRisk(
 
   return hasHa
     ? refuse(
-        `${problem}, and HA would reset the other nodes`,
+        `${problem}, and the HA watchdog would reset the other nodes`,
         'Remove the guests from HA first. To list them: homelab proxmox ha list',
       )
     : undefined

@@ -195,7 +195,7 @@ function answerOf<Keys extends z.core.$ZodShape>(
   } catch {
     return err(
       text.trim() === ''
-        ? 'the program printed nothing instead of JSON, e.g. {}'
+        ? 'the program printed nothing, but must print JSON (at least {})'
         : 'the output is not a single JSON document',
     )
   }

@@ -451,7 +451,7 @@ export function failureOfProgram(
       `${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
     )
 
-  const stopped = hasTimedOut === true ? 'did not end in time' : 'was stopped'
+  const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`
   return failure('task-failed', `${command}${where} ${how}${last === '' ? '' : `: ${last}`}`)
 }

@@ -272,7 +272,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   const unsaved =
     request.only.length > 0 ? [] : settings.services.filter((service) => !service.backup && !isInCluster(service))
   const notes: Note[] = [
-    ...bundle.lacks.map((lack) => ({subject: 'autopilot', message: `the recovery bundle lacks ${lack}`})),
+    ...bundle.lacks.map((missingItem) => ({subject: 'autopilot', message: `the recovery bundle lacks ${missingItem}`})),
     ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
     ...unsaved.map(({name}) => ({
       subject: name,
@@ -290,7 +290,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   if (bundle.destination !== PRIMARY) {
     notes.push({
       subject: 'autopilot',
-      message: `the recovery uses the backup copies in ${bundle.destination}, so the primary destination may be lost`,
+      message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,
       hint: 'Connect or replace the primary destination. The status reports missing backups until you run: homelab autopilot backup run',
     })
   }

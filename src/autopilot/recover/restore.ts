@@ -100,7 +100,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     const {guest} = host
     const ofGuest = plan.services.find((other) => other.name === guest)?.backup
     if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
-    const message = `the service's files were restored with the guest ${guest}, whose backup is newer`
+    const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
     return ok({message, backupTime: ofGuest.time, manual: [{subject: name, message, hint}]})
   })
 }

@@ -30,12 +30,12 @@ export function startService(work: ServiceWork): Async<StepResult> {
   const {action, guest, name} = planned
   return safeTry(async function* () {
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
-      return fail('refused', 'not started, because it was not restored')
+      return fail('refused', 'the service was not started, because it was not restored')
     if (guest?.wasRunning === false)
       return ok({
         message: isKept(work)
           ? 'no health check ran, because the guest was stopped on the old cluster'
-          : 'stopped, as it was before',
+          : 'the guest stays stopped, as it was on the old cluster',
       })
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)

@@ -41,19 +41,21 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<reado
 }
 
 function bootOnlyWarning(reason: string): string {
-  return `${reason}, so only its start is tested, without health checks`
+  return `${reason}, so the test only boots the guest, without health checks`
 }
 
 function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGuestFacts): Async<readonly string[]> {
   const {stopwatch, warn} = trial
-  const lacks = guest.lacks?.join(', ') ?? ''
+  const missingDevices = guest.lacks?.join(', ') ?? ''
   // Do not blame the backup if the test guest lacks host devices: a NAS does not boot without its disks, and a Zigbee
   // service fails without its USB stick.
   const excuse = (failed: Failure): Failure =>
-    lacks === '' ? failed : notTestable({...failed, message: `${failed.message} (the test guest lacks ${lacks})`})
+    missingDevices === ''
+      ? failed
+      : notTestable({...failed, message: `${failed.message} (the test guest lacks ${missingDevices})`})
   return safeTry(async function* () {
     yield* stopwatch.measure('isolate', () => guest.isolate().mapErr(notTestable))
-    if (lacks !== '') warn(`the guest is tested without ${lacks}`)
+    if (missingDevices !== '') warn(`the guest is tested without ${missingDevices}`)
     yield* stopwatch.measure('start', () => guest.start())
     const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline)).mapErr(excuse)
     if (signOfLife !== undefined) return ok([signOfLife])
@@ -65,7 +67,7 @@ function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGu
       .mapErr(excuse)
     if (passed.length > 0) return ok(passed)
     warn(
-      'the guest has neither systemd nor health checks, so only its start is tested; add restore_testing.health_checks',
+      'the guest has neither systemd nor health checks, so the test only boots it; add restore_testing.health_checks',
     )
     return ok(['shell'])
   })
@@ -152,7 +154,7 @@ function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,
     message: `${failed.message}, and the autopilot is not allowed to check whether the original VM has the same fault`,
-    hint: 'Check the original VM. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
+    hint: 'Check whether the original VM has the same fault. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
   })
 }
 

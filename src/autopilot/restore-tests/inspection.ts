@@ -42,11 +42,12 @@ export function isolationBreach(
   const members = containers.flatMap(({Id, Name}) => [`container:${Id}`, `container:${Name.slice(1)}`])
   const networks: readonly unknown[] = ['none', ...members]
   for (const {HostConfig: host, Mounts, Name} of containers) {
+    const container = Name.slice(1)
     // Allow anonymous volumes, which are new and empty. Docker creates one for each `VOLUME` of the image.
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )
-    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source} from outside the restore test`
+    if (mount !== undefined) return `${container} would mount ${mount.Source} from outside the restore test`
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',
@@ -55,7 +56,7 @@ export function isolationBreach(
       !listOf(host['SecurityOpt']).every((option) => isRestriction(option)) && 'SecurityOpt',
       fieldsOf(host['LogConfig'])['Type'] !== 'json-file' && 'LogConfig',
     ].find(Boolean)
-    if (field) return `${Name.slice(1)} would not be isolated because of its Docker setting ${field}`
+    if (field) return `${container} would not be isolated because of its Docker setting ${field}`
   }
 
   return undefined

@@ -114,7 +114,7 @@ export function tryProject(
     // have caused this failure, so do not blame the backup.
     const withheld = extraCapabilities(deprived).join(', ')
     return ok({
-      notStarted: `${result.error.message}, and a restore test runs ${deprived.name} without ${withheld} (Linux capabilities)`,
+      notStarted: `${result.error.message}, possibly because a restore test runs ${deprived.name} without these Linux capabilities: ${withheld}`,
     })
   })
 }

@@ -44,7 +44,7 @@ export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds
  * test.
  */
 export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
-  return partial ? 'files match, only partly tested' : undefined
+  return partial ? 'files match, but the service was only partly tested' : undefined
 }
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */
@@ -149,8 +149,9 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
       const {phases, seconds} = stopwatch
       const {targetMs = Infinity} = settings.restoreTests
       if (seconds * 1000 > targetMs) {
-        const took = `${formatDuration(seconds)} instead of at most ${formatDuration(targetMs / 1000)}`
-        return fail('check-failed', `${name} works, but its restore took ${took}`, {details: {phases}})
+        const limit = formatDuration(targetMs / 1000)
+        const message = `${name} works, but its restore took ${formatDuration(seconds)}, more than the limit of ${limit}`
+        return fail('check-failed', message, {details: {phases}})
       }
 
       return ok({

@@ -79,10 +79,10 @@ export function targetsBefore(settings: Destinations, target: Target): Target[] 
 
 /** Returns the failure for a copy destination that points to the same storage as an earlier destination. */
 export function sharedDestination({destination: {name}, service}: Target, earlier: Target): Failure {
-  const what = earlier.destination.isPrimary ? 'backups' : `copies in ${earlier.destination.name}`
+  const backupsOrCopies = earlier.destination.isPrimary ? 'backups' : `copies in ${earlier.destination.name}`
   return failure(
     'config-invalid',
-    `cannot copy ${service.name} to ${name}: that destination already holds its ${what}`,
+    `cannot copy ${service.name} to ${name}: that destination already holds its ${backupsOrCopies}`,
     {
       hint: `Choose another destination for ${name} in backup.copies`,
       details: {reason: SHARED_DESTINATION},

@@ -111,7 +111,7 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
     part === undefined && (files.prepareRestore ?? files.stop ?? files.beforeRestore ?? files.putBack) !== undefined
   const warnings = isStopped ? [] : [`the restore does not stop ${service.name}; stop it first if it uses these files`]
   if (undo !== undefined) {
-    const text = `would put back ${originals} from before the restore ${undo}, and move the current files aside`
+    const text = `would undo the restore ${undo}: move ${originals} aside, and put the previous files back`
     return {preview, text, warnings, confirmation: {question: `Undo the restore of ${id}?`}}
   }
 
@@ -170,7 +170,7 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
       'refused',
       from === undefined
         ? `${id} ${UNSIGNED}`
-        : `${service.name} has only backups that came from ${from}, so they may hold the wrong data`,
+        : `the only backups of ${service.name} came from ${from}, so they may belong to a different service`,
       {
         hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
       },
@@ -199,8 +199,11 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
   const {backup, part, target, undo} = request
   const result = resultOf(service, request)
   const id = shortBackupId(backup.id)
-  const what = part === undefined ? id : `${part.path} from ${id}`
-  const done = `${service.name}: ${undo === undefined ? 'restored' : 'undid the restore of'} ${what}`
+  const backupLabel = part === undefined ? id : `${part.path} from ${id}`
+  const done =
+    undo === undefined
+      ? `${service.name}: restored ${backupLabel}`
+      : `${service.name}: undid the restore of ${backupLabel}`
   return safeTry(async function* () {
     // Validate the restore request again, because a queued or resumed restore may run long after it was planned.
     yield* checkRequest(context, request)

@@ -485,7 +485,7 @@ export class AutopilotState {
       const [pid] = String(lock['holder']).split(' ')
       return err(
         failure('locked', `a run of ${service} is in progress: ${String(lock['run'])} (process ${pid})`, {
-          hint: `To see it: homelab autopilot runs ${String(lock['run'])}`,
+          hint: `To see that run: homelab autopilot runs ${String(lock['run'])}`,
           details: {service, run: lock['run'], processId: Number(pid)},
         }),
       )

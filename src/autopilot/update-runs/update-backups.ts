@@ -57,7 +57,7 @@ export class UpdateBackups {
     const backup = this.find(parent, service)
     if (backup !== undefined && problems.length === 0) return ok(backup)
     const reason = problems.join('; ') || 'the new backup could not be verified'
-    return fail('refused', `${name} was not updated, because its backup does not protect its data: ${reason}`, {
+    return fail('refused', `${name} was not updated, because its pre-update backup may be incomplete: ${reason}`, {
       hint: 'For the next steps: homelab autopilot status. To update without a backup, set update.backup to false',
     })
   }

@@ -40,7 +40,7 @@ export function delayOthers(
   const readyAt = Math.max(...times)
   return updates.map((update) =>
     update.state === undefined && isBlocked(update)
-      ? {...waitingUntil(update, readyAt), reason: 'depends on another update that is still too new'}
+      ? {...waitingUntil(update, readyAt), reason: 'this update depends on another update that is still too new'}
       : update,
   )
 }

@@ -23,7 +23,7 @@ ${HELPER_COMMAND}`
 /** The exit codes with which the community scripts refuse an unattended update, taken from their `update-apps.sh`. */
 const REFUSALS = dictionary({
   75: 'this update needs interactive input. Run the "update" command in the console of the container',
-  113: 'the container has fewer cores or less memory than the script requires',
+  113: 'the container has fewer cores or less memory than the update script requires',
   114: 'the container has too little free space',
 })
 const MAX_LINE_LENGTH = 500

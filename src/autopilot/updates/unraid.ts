@@ -22,7 +22,7 @@ export function unraidUpdater(service: ServiceSettings, programs: Programs, cloc
 
 function templateStack(name: string, server: Server): Stack {
   return {
-    pullHint: 'Check the network, docker login, and the free space in the Docker image of Unraid',
+    pullHint: 'Check the network, docker login, and the free space in the Docker vDisk (docker.img) of Unraid',
 
     // Read the image name from the Unraid template, because the container might be missing after an interrupted update.
     read: async (change) =>

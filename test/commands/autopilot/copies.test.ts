@@ -137,7 +137,7 @@ describe('copies at other destinations', () => {
 
     it('a folder that is only marked immutable does not survive a break-in, and is reported as a problem', async () => {
       configure({copies: [disk('usb', {immutable: true, retention: {keep_last: 1}})]})
-      expect((await run('validate')).stderr).to.contain('usb cannot be proven immutable')
+      expect((await run('validate')).stderr).to.contain('cannot verify that usb is immutable')
       await backUp(0, 1)
       expect(fs.readdirSync(at('usb/photos')).filter((name) => name.includes('.tar'))).to.have.length(2)
       expect(messages()).to.contain('copies are not protected from deletion')
@@ -171,7 +171,7 @@ describe('copies at other destinations', () => {
       addVault('vault', false)
       day = 1
       const {problem} = (await run('status', 'db')).result
-      expect(problem).to.equal('vault is not immutable: the login of storage vault may delete backups')
+      expect(problem).to.equal('vault is not immutable: the login of storage vault has permission to delete backups')
       expect(await left()).to.include({state: 'problem', problem})
     })
 

@@ -295,7 +295,7 @@ describe('access to the dashboard', () => {
     await stop()
     home.write('key.pem', other.key)
     const {exitCode, stderr} = await runCommand(['autopilot', 'serve', ...flags], {configDir: home.path})
-    expect([exitCode, stderr.includes('belongs to another certificate')]).to.deep.equal([2, true])
+    expect([exitCode, stderr.includes('does not match the certificate')]).to.deep.equal([2, true])
   })
 
   it('install passes --read-only and the TLS flags to the daemon', async () => {

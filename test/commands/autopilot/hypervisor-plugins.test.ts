@@ -34,7 +34,7 @@ do_delete() { rm -r "$guest"; ok; }
 
 /** Ways in which an export goes wrong, with the expected message. */
 const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: string]>> = {
-  'never opens the pipe': ['ok', 'nothing was written to the pipe'],
+  'never opens the pipe': ['ok', 'wrote no data to the archive pipe'],
   'writes an archive without files': ['tar -c -T /dev/null >"$pipe"; ok', 'the archive has no data for config, disk'],
   'cuts the archive in a file': [
     '{ pack config disk || true; } | head -c 99999 >"$pipe"; ok',
@@ -52,7 +52,7 @@ const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: st
     '{ pack -b1 config | head -c -1024; sleep 600; } >"$pipe" & ok',
     'exited while one of its child processes was still running',
   ],
-  'hides a child that holds the pipe': ['sleep 600 >"$pipe" 2>&1 & ok', 'nothing was written to the pipe'],
+  'hides a child that holds the pipe': ['sleep 600 >"$pipe" 2>&1 & ok', 'wrote no data to the archive pipe'],
 }
 
 const BAD_IMPORTS: Readonly<Record<string, readonly [script: string, message: string]>> = {

@@ -57,7 +57,7 @@ describe('the setup of ESXi hosts', () => {
     expect(await lab.fails('stop web', 3)).to.contain('is not trusted')
     fs.rmSync(lab.at('homelab-autopilot.yaml'))
     expect(await lab.fails(init(), 3)).to.contain(`--esxi-fingerprint ${lab.proxy.fingerprint}`)
-    expect(await lab.fails(init('--esxi-fingerprint', OTHER_FINGERPRINT), 3)).to.contain('not the expected one')
+    expect(await lab.fails(init('--esxi-fingerprint', OTHER_FINGERPRINT), 3)).to.contain('not the expected fingerprint')
     expect(lab.proxy.requests).to.deep.equal([])
     expect(fs.existsSync(lab.at('homelab-autopilot.yaml'))).to.equal(false)
   })

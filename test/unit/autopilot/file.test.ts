@@ -169,7 +169,7 @@ services:
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',
       '3:18 notifications[0].ur: is not a known key (did you mean url?)',
-      '4:71 notifications[1].smtp_password_file: the secret smtp_password has more than one source (keep only one source for the secret)',
+      '4:71 notifications[1].smtp_password_file: the secret smtp_password is set in more than one way (keep only one of the keys that set this secret)',
       '6:25 services[0].backup_paths: this key does not apply to vm services (to back up files, add a second service of type generic)',
       '7:5 services[1].backup_paths: is missing (list the folders to back up)',
     ])
@@ -244,7 +244,7 @@ services:
       '2:29 services[0].backup_paths: this key does not apply to docker services (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
       '3:25 services[1].compose: this key does not apply to vm services (remove the key, or use type: docker)',
       '3:42 services[1].pre: this key does not apply to vm services (to back up files, add a second service of type generic)',
-      '3:64 services[1].update.strategy: the compose strategy needs a Compose project (use type: docker with the folder of the Compose project)',
+      '3:64 services[1].update.strategy: the compose strategy needs a Compose project (use "type: docker" for the service, and specify the folder of the Compose project)',
     ])
     const {monitoring, services} = (
       await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]')

@@ -151,7 +151,7 @@ describe('node upgrade steps', () => {
   it('a node upgrade stops at a failure, reports the state of the node, and resumes from there', async () => {
     for (const [what, kind, standing] of [
       ['available', 'permission', 'Nothing was changed'],
-      ['drain', 'upgrade-stopped', 'Some guests of the node may be on other nodes'],
+      ['drain', 'upgrade-stopped', 'Some guests may have been migrated to other nodes'],
       ['install', 'upgrade-stopped', 'some updates may be missing'],
       ['return', 'upgrade-stopped', 'some of its guests may still be on other nodes'],
     ] as const) {

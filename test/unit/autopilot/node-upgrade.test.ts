@@ -72,6 +72,6 @@ describe('the risk of a node upgrade', () => {
     expect(hint(clusterOf(2, {device: {...device, connected: false}}))).to.match(/^Start the other nodes/)
     expect(hint(clusterOf(3, {votes: new Map([['pve1', 2]])}))).to.match(/^Start the other nodes/)
     expect(problem(clusterOf(2), true)).to.equal(undefined)
-    expect(problem(clusterOf(2, {hasHa: true}), true)).to.contain('HA would reset the other nodes')
+    expect(problem(clusterOf(2, {hasHa: true}), true)).to.contain('the HA watchdog would reset the other nodes')
   })
 })

@@ -19,7 +19,7 @@ const MISTAKES: Readonly<Record<string, readonly [script: string, message: strin
     `setsid sh -c 'sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0.child"' "$0" & sleep 600`,
     'the program did not end within 1s',
   ],
-  'prints nothing': ['true', 'the program printed nothing instead of JSON, e.g. {}'],
+  'prints nothing': ['true', 'the program printed nothing, but must print JSON (at least {})'],
   'prints no JSON': ['echo done', 'the output is not a single JSON document'],
   'prints two documents': ['echo "{}{}"', 'the output is not a single JSON document'],
   'prints a list': [

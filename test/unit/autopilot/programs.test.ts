@@ -17,7 +17,7 @@ describe('programs', () => {
     const run = (script: string) =>
       new Programs(process.env, undefined, false, 300).run({command: 'sh', args: ['-c', script]})
     const tidy = `trap 'echo tidy >"${folder.path}/left"; exit 1' TERM; while :; do sleep 0.05; done`
-    expect((await run(tidy))._unsafeUnwrapErr().message).to.equal('sh did not end in time')
+    expect((await run(tidy))._unsafeUnwrapErr().message).to.equal('sh timed out')
     expect(folder.read('left')).to.equal('tidy\n')
     expect((await run('true')).isOk()).to.equal(true)
   })

@@ -232,6 +232,6 @@ describe('program_timeout', () => {
   it('does not extend the limit of a hook that keeps printing', async () => {
     const hook = {command: 'sh', args: ['-c', 'while :; do printf %4096s; sleep 0.02; done']}
     const result = await new Programs(process.env).within(200, (limited) => limited.run(hook))
-    expect(result._unsafeUnwrapErr().message).to.equal('sh did not end in time')
+    expect(result._unsafeUnwrapErr().message).to.equal('sh timed out')
   })
 })

@@ -220,7 +220,9 @@ describe('restore tests', () => {
     clock.advance(SECOND)
     const options = {parallel: 1, signal: new AbortController().signal}
     const {results} = await tests().start([db], {...options, onNote: (text) => notes.push(`${text} ${did.length}`)})
-    expect(notes).to.deep.equal(['db: its guest agent is off, so only its start is tested, without health checks 0'])
+    expect(notes).to.deep.equal([
+      'db: its guest agent is off, so the test only boots the guest, without health checks 0',
+    ])
     expect(results[0]).to.have.nested.property('value.checks').that.deep.equals(['login on the serial console'])
     expect(results[0]).to.have.nested.property('value.warnings').that.has.length(1)
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'watch', 'delete 900'])
@@ -259,7 +261,9 @@ describe('restore tests', () => {
     expect(await test()).to.include({seconds: 33})
     restoreTests = {...restoreTests, targetMs: 33 * SECOND - 1}
     expect(await test()).to.include({kind: 'check-failed'})
-    expect(reported).to.deep.equal(['restore_test_failed: db works, but its restore took 33s instead of at most 32s'])
+    expect(reported).to.deep.equal([
+      'restore_test_failed: db works, but its restore took 33s, more than the limit of 32s',
+    ])
   })
 
   it('a guest test can keep its guest, or delete it after a delay', async () => {

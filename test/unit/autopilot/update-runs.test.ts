@@ -88,7 +88,7 @@ describe('update runs', () => {
     expect((await update()).text).to.match(/^db was not updated, because its backup failed: .*disk error/)
     lab.source().failure = undefined
     lab.source().components = [{name: '/data', problem: 'its disk is not mounted'}]
-    expect((await update()).text).to.contain('its backup does not protect its data')
+    expect((await update()).text).to.contain('its pre-update backup may be incomplete')
     expect(app.version).to.equal(1)
   })
 

@@ -131,12 +131,12 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   const mayBeOtherDisk = isComparable ? identity !== before.identity : files === 0
   const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMostFiles(before, latest)
   if (!mayBeOtherDisk || !isLost) return undefined
-  const state = files === 0 ? 'is empty' : 'lost most of its files'
+  const dataLoss = files === 0 ? `${quoted(name)} is empty` : `${quoted(name)} lost most of its files`
   return {
     kind: 'component-empty',
     subject: subjectSince(name, previous),
     severity: 'problem',
-    message: `${quoted(name)} ${state}, and its disk may be missing. It had ${counted(filesBefore, 'file')} before`,
+    message: `${dataLoss}, and its disk may be missing. It had ${counted(filesBefore, 'file')} before`,
     nextStep,
     holds: [holdOf(previous)],
   }

@@ -102,7 +102,7 @@ export function withCorruption(
     kind: 'files-corrupted',
     subject: subjectSince(tree, previous),
     severity: 'notice',
-    message: `${files} changed, but the size and modification time did not. The disk may be failing`,
+    message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
     nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(service, previous)}`,
     holds: [holdOf(previous)],
   })

@@ -74,7 +74,7 @@ function lossBetween(before: Counts, now: Counts): string | undefined {
   // used one. For example, Immich imports 200,000 place names on installation.
   const [filledBefore, filled] = [before.filledTables ?? 0, now.filledTables ?? Infinity]
   if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore)
-    return `rows in ${counted(filled, 'table')}, down from ${filledBefore}`
+    return `${counted(filled, 'non-empty table')}, down from ${filledBefore}`
   return undefined
 }
 

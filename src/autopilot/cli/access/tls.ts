@@ -32,12 +32,14 @@ export async function certificateFor(flags: ServeFlags, options: TlsOptions): Pr
 function readCertificate(certFile: string, keyFile: string): Result<Certificate, Failure> {
   const read = (): Certificate | undefined =>
     pairOf(fs.readFileSync(certFile, 'utf8'), fs.readFileSync(keyFile, 'utf8'))
-  const cannot = `cannot use --tls-cert ${certFile} with --tls-key ${keyFile}`
+  const cannotUseCertificate = `cannot use --tls-cert ${certFile} with --tls-key ${keyFile}`
   const hint = 'Pass a certificate and its unencrypted private key, both in PEM format'
   return Result.fromThrowable(read, (error) =>
-    failure('usage', `${cannot}: ${(error as Error).message}`, {hint}),
+    failure('usage', `${cannotUseCertificate}: ${(error as Error).message}`, {hint}),
   )().andThen((pair) =>
-    pair === undefined ? fail('usage', `${cannot}: the private key belongs to another certificate`, {hint}) : ok(pair),
+    pair === undefined
+      ? fail('usage', `${cannotUseCertificate}: the private key does not match the certificate`, {hint})
+      : ok(pair),
   )
 }
 

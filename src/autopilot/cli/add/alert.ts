@@ -33,8 +33,8 @@ export function newTopicUrl(server = PUBLIC_NTFY): Result<Secret, Failure> {
  */
 export function subscribeText(url: Secret): string {
   const [, server, topic] = /^(.*)\/([^/]+)$/.exec(url.reveal()) ?? []
-  const where = server === PUBLIC_NTFY ? '' : ` on ${server}`
-  return `install the ntfy app on your phone, and subscribe to this topic${where}:\n  ${topic}`
+  const onServer = server === PUBLIC_NTFY ? '' : ` on ${server}`
+  return `install the ntfy app on your phone, and subscribe to this topic${onServer}:\n  ${topic}`
 }
 
 /**

@@ -36,16 +36,16 @@ export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd'
  * if it cannot be read, and with the failure of SSH if its host is unreachable.
  */
 export function checkReadable(folder: string, host: RemoteHost | undefined, programs: Programs): Async<string[]> {
-  const where = host === undefined ? '' : ` on ${addressOf(host)}`
+  const onHost = host === undefined ? '' : ` on ${addressOf(host)}`
   return safeTry(async function* () {
     const records = yield* query(INSPECT, ['sh', folder], host, programs)
     if (tagged(records, 'missing').length > 0)
-      return fail('not-found', `${folder} does not exist${where}`, {
+      return fail('not-found', `${folder} does not exist${onHost}`, {
         hint: 'Check the path, and that its disk is mounted',
       })
     if (tagged(records, 'denied').length > 0)
-      return fail('permission', `cannot read ${folder}${where}`, {hint: 'Use a login that can read the folder'})
-    return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${where}, so it cannot be backed up`))
+      return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Use a login that can read the folder'})
+    return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
   })
 }
 

@@ -55,7 +55,7 @@ export const removableQuestion: Question = {
   key: '--removable',
   ask: 'Is the disk always connected?',
   choices: () => [
-    {value: '', text: 'Always', details: 'a missing disk is reported as a problem'},
+    {value: '', text: 'Always', details: 'the autopilot reports a problem if the disk is disconnected'},
     {value: 'yes', text: 'Only sometimes', details: 'you get an alert when the newest copy on the disk is too old'},
   ],
 }

@@ -205,7 +205,7 @@ export class Deployment {
 
   private keyStep(inside: DeployedContainer): Step {
     return [
-      'share the signing key',
+      'share the signing key with the container',
       () => shareSigningKey(inside, this.parts.environment, this.parts.options.onWarning),
     ]
   }

@@ -54,10 +54,14 @@ export function deployedContainer(pve: Pve, name: string): Async<Guest | undefin
     const pending = yield* pendingNote(pve, name)
     const notes = pending === undefined ? '' : (yield* pve.repository(GuestRepository).config(other))['description']
     if (pending !== undefined && String(notes).includes(pending)) return ok(other)
-    return fail('refused', `${guestLabel(other)} is not recorded as a container created by "autopilot deploy"`, {
-      hint: `If an earlier version deployed this container, or you restored it from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
-      details: {reason: 'unrecorded-container', vmid: other.vmid},
-    })
+    return fail(
+      'refused',
+      `${guestLabel(other)} already exists, and there is no record that "autopilot deploy" created it`,
+      {
+        hint: `If an earlier version deployed this container, or you restored it from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
+        details: {reason: 'unrecorded-container', vmid: other.vmid},
+      },
+    )
   })
 }
 
@@ -177,9 +181,13 @@ function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool
     if (foreign.length === 0) return ok()
     const label = guestLabel({type: 'lxc', vmid, ...defined({name})})
     const holders = shortList(foreign.map(({path, subject}) => `${subject} on ${path}`))
-    return fail('refused', `${label} cannot hold the autopilot's secrets, because other users control it: ${holders}`, {
-      hint: 'Remove the permissions of the other users, or choose another name and VMID: homelab autopilot deploy NAME --vmid VMID',
-      details: {reason: 'shared-container', vmid},
-    })
+    return fail(
+      'refused',
+      `the autopilot's secrets would not be safe in ${label}, because other users have permissions on it: ${holders}`,
+      {
+        hint: 'Remove the permissions of the other users, or choose another name and VMID: homelab autopilot deploy NAME --vmid VMID',
+        details: {reason: 'shared-container', vmid},
+      },
+    )
   })
 }

@@ -145,7 +145,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheld = [...new Set(restored.flatMap(({service}) => service ?? []))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
   )
-  const withheldText = `restoring ${shortList(withheld)} from a folder or repository, or as root, needs the flag --local or the setting deploy.restore_as_root`
+  const withheldText = `the key may not restore ${shortList(withheld)} as root, or from a folder or repository. For those restores, add --local or set deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
     ...on('sftp').map(
@@ -154,12 +154,12 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
     ),
     ...on('shell').map(
       (label) =>
-        `on ${label}: the key may run ANY COMMAND as that user, because file backups, hooks and Docker cannot be restricted`,
+        `on ${label}: the key may run ANY COMMAND as that user, because file backups, hooks and Docker need a full shell`,
     ),
     ...onNodes.map((label) => `${label} is a node, so the key is EQUIVALENT TO ROOT on all nodes`),
   ]
   return [
-    'SSH key of the container, without forwarding or a terminal:',
+    'SSH key of the container (cannot use forwarding or open a terminal):',
     ...wrapped(`accepted only from ${from.join(', ')}`, 2),
     ...(grants.length === 0 ? [] : wrapped(`on the nodes ${on('gate').join(', ')}, the key may only:`, 2)),
     ...grants,

@@ -80,7 +80,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
         : [`lacks privileges on ${shortList(missing.map(({path}) => path))} for ${purposesOf(missing)}`]),
       ...(hidden.length === 0
         ? []
-        : [`cannot see ${shortList(hidden)}, which may have a new VMID that the API token cannot access`]),
+        : [`cannot see ${shortList(hidden)} (if a guest gets a new VMID, the API token loses access to it)`]),
     ]
     const draft: FindingDraft = {
       kind: 'access-missing',

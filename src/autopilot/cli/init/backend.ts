@@ -128,12 +128,12 @@ export async function passwordLines(
     // where the password is.
     if (given === undefined && settings.repositoryPassword !== undefined) continue
     if (typeof given !== 'string' && !(await isFolderResponsive(address))) continue
-    const where =
+    const passwordLocation =
       typeof given === 'string'
         ? `The password is in ${given}`
         : `The first backup saves the password in ${passwordFile(address)}`
     lines.push(
-      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${where}. The recovery kit includes the password. To print the kit: homelab autopilot recovery-kit`,
+      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${passwordLocation}. The recovery kit includes the password. To print the kit: homelab autopilot recovery-kit`,
     )
   }
 

@@ -204,15 +204,17 @@ export abstract class InitCommand extends DiscoveryCommand {
       this.note(
         `${file} backs up no VMs or containers; to include those of the current cluster, add "guests: all" to the file`,
       )
-    const unchanged =
-      mismatch === undefined ? 'is up to date' : `is unchanged, and still backs up ${mismatch.configured}`
+    const unchangedSummary =
+      mismatch === undefined
+        ? `${file} is up to date`
+        : `${file} is unchanged, and still backs up ${mismatch.configured}`
     const lines = [
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
-      ...(gone.length === 0 ? [] : [`deleted guests, now commented out: ${gone.join(', ')}`]),
+      ...(gone.length === 0 ? [] : [`commented out the guests that no longer exist: ${gone.join(', ')}`]),
     ]
     return {
       result: {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},
-      summary: `${file} ${lines.length === 0 ? unchanged : `changed\n${lines.join('\n')}`}`,
+      summary: lines.length === 0 ? unchangedSummary : `${file} changed\n${lines.join('\n')}`,
     }
   }
 
@@ -229,14 +231,14 @@ export abstract class InitCommand extends DiscoveryCommand {
    */
   private async offerSwitch(
     {file, login}: AutopilotSettings,
-    {configured, context, other}: ClusterMismatch,
+    {configured: configuredCluster, context, other: otherCluster}: ClusterMismatch,
     mayAsk: boolean,
   ): Promise<boolean> {
-    const problem = `the config file ${file} backs up ${configured}, not ${other}`
+    const problem = `the config file ${file} backs up ${configuredCluster}, not ${otherCluster}`
     const words = ['--replace', ...(context === undefined ? [] : ['--context', context])]
     if (mayAsk && this.prompt.possible) {
       this.note(problem)
-      const question = `Switch to ${other}? This writes a new config file and keeps a copy of the old one.`
+      const question = `Switch to ${otherCluster}? This writes a new config file and keeps a copy of the old one.`
       if (await this.unwrap(this.prompt.confirm(question, '--replace', false))) {
         await this.handOver('autopilot:init', [...this.argv, ...words])
         return true
@@ -245,7 +247,7 @@ export abstract class InitCommand extends DiscoveryCommand {
 
     const typed = this.globals.context
     const typedWords = typed === undefined ? [] : ['--context', typed]
-    const hint = `To switch: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
+    const hint = `To switch clusters: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
     // Refuse if `--context` selects a different cluster than the config file does, because the wrong guests would be
     // added to the file. Only warn if the file identifies its cluster by address (`hypervisor.host`), because a
     // different address might still be the same cluster.

@@ -42,7 +42,7 @@ export function initQuestions(
  */
 function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
   const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
-  const no = {value: '', text: 'Not now', details: 'later: homelab autopilot add folder'}
+  const no = {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add folder'}
   return [
     {
       key: '?folder',
@@ -158,16 +158,18 @@ function storageChoice(name: string, cluster: ClusterFacts, except: readonly str
     ...(unknown.length === 0 ? [] : [`no size estimate for ${counted(unknown.length, 'guest')}`]),
   ]
   const others = rooms.filter(({storage}) => storage !== name).map((room) => storageLabel(room))
-  const elsewhere = others.length === 0 ? '' : `; guests that cannot use ${name} go to ${others.join(', ')}`
+  const otherStoragesNote =
+    others.length === 0 ? '' : `; guests that cannot use ${name} are backed up to ${others.join(', ')}`
   const needed = rooms.reduce((sum, room) => sum + room.neededBytes, 0)
   const free = own
     .filter((_, index) => index === 0 || first?.shared !== true)
     .reduce((sum, {totalBytes = 0, usedBytes = 0}) => sum + totalBytes - usedBytes, 0)
   const isLocal = first?.shared !== true && first?.type !== 'pbs'
+  const localStorageNote = isLocal ? '; this storage is local, so its backups would be lost with the node' : ''
   return {
     value: name,
     text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'the backups fit'}`,
-    details: `the backups will need about ${formatSize(needed)}${elsewhere}${isLocal ? '; this storage is local, so its backups would be lost with the node' : ''}`,
+    details: `the backups will need about ${formatSize(needed)}${otherStoragesNote}${localStorageNote}`,
   }
 }
 
@@ -182,7 +184,7 @@ function copyQuestions(cluster: ClusterFacts | undefined, environment: AppEnviro
       ask: 'Copy the backups to a second destination?',
       when: (answers) => answers['--copy-to'] === undefined,
       choices: (answers) => [
-        {value: '', text: 'Not now', details: 'later: homelab autopilot add copy'},
+        {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
         ...(others(answers).length > 0
           ? [{value: 'storage', text: `The storage ${others(answers).join(' or ')}`}]
           : []),

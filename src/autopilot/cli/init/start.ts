@@ -52,7 +52,7 @@ export async function askStartPlan(
       : {
           value: 'serve',
           text: 'In this terminal',
-          details: 'no systemd here: keep this terminal open, and run commands in another',
+          details: 'this machine has no systemd, so the terminal must stay open',
         },
   ]
   // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
@@ -143,7 +143,8 @@ async function deploy(setup: Setup): Promise<Proof> {
   if ((await runStep(setup, 'deploy')) !== 0)
     return notRunning(`To try again: homelab autopilot deploy${setup.fileWords}`)
   const isOk = (await runStep(setup, 'dashboard')) === 0
-  const link = `${isOk ? 'the login link is above. ' : ''}For a new link: homelab autopilot dashboard${setup.fileWords}`
+  const newLinkHint = `For a new link: homelab autopilot dashboard${setup.fileWords}`
+  const link = isOk ? `the login link is above. ${newLinkHint}` : newLinkHint
   return {
     fields: {daemon: {running: true, survivesLogout: true}},
     lines: ['daemon: running in its container', `dashboard: ${link}`],
@@ -177,9 +178,9 @@ async function install(setup: Setup): Promise<Proof> {
   // `autopilot install --start` exits with a nonzero code if systemd lingering is off, which means that the daemon
   // stops at logout. That command also prints the fix.
   const survivesLogout = exitCode === 0
-  const duration = survivesLogout
-    ? 'even after you log out or reboot'
-    : 'but only until you log out; see the warning above'
+  const daemonLine = survivesLogout
+    ? 'daemon: running, even after you log out or reboot'
+    : 'daemon: running, but only until you log out; see the warning above'
   const login = dashboardLogin(autopilot, runtime.uid)
   const dashboard = login.match(
     ({loginUrl}) => `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):\n${loginUrl}`,
@@ -187,7 +188,7 @@ async function install(setup: Setup): Promise<Proof> {
   )
   return {
     fields: {daemon: {running: true, survivesLogout}, dashboard: login.unwrapOr(undefined)},
-    lines: [`daemon: running, ${duration}`, dashboard],
+    lines: [daemonLine, dashboard],
     isOk: survivesLogout && login.isOk(),
   }
 }

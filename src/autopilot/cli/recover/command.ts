@@ -77,7 +77,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const [command, ...flags] = startCommand(bundle)
     const line = ['homelab', 'autopilot', command, ...flags].join(' ')
     this.note('\nTwo autopilots would run every job twice, and delete backups that the other one needs.')
-    const question = `Has the old autopilot stopped permanently, so that "${line}" can start the new one?`
+    const question = `Has the old autopilot stopped permanently? If you answer yes, "${line}" starts the new one.`
     if (!(await this.unwrap(this.prompt.confirm(question, line, false)))) return
     const {context} = this.globals
     const selectors = [`--file=${installedFile}`, ...(context === undefined ? [] : [`--context=${context}`])]

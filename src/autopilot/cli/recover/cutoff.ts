@@ -16,7 +16,7 @@ export const BREAK_IN_NOTE =
 export const cutoffFlags = {
   before: momentFlag({description: 'Recover the state from before a break-in at this time, e.g. 2026-01-31T18:00.'}),
   fingerprint: textsFlag(
-    'The fingerprint that `autopilot repository quarantine` printed. With --before, each remote repository needs one.',
+    'Fingerprint of the trusted backups, as printed by `autopilot repository quarantine`. With --before, pass one for each remote repository.',
     'HEX',
   ),
   trust: textsFlag(

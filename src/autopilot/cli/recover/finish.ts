@@ -41,7 +41,7 @@ export function installAutopilot(
 function afterBreakIn(configFile: string): Note {
   return {
     subject: SUBJECT,
-    message: `an intruder may know the old signing key and every secret in ${configFile}, so the key was not installed`,
+    message: `the old backup signing key was not restored, because an intruder may know it. The intruder may also know every secret in ${configFile}`,
     hint: `Delete ${SIGNING_KEY} if the config folder has one, and replace all passwords, tokens and SSH keys. Then: homelab autopilot backup run && homelab autopilot recovery-kit`,
   }
 }

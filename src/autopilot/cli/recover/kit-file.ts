@@ -53,11 +53,12 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
   return [
     isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
     isLocal && `read all backups at ${destination}, given access to its disk`,
-    hasLogin && 'do everything else that the storage login in the kit allows at the storage provider',
+    hasLogin && 'use your account at the storage provider, with all permissions of the login in the kit',
     ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
     (hasEncryptedBundle || config !== undefined) &&
       'get every secret that your config file refers to, including the logins of your other destinations',
-    servers.length > 0 && `read the guest backups on ${servers.join(', ')}, and delete them if that login allows it`,
+    servers.length > 0 &&
+      `read the guest backups on ${servers.join(', ')}, and delete them if the storage login in the kit allows it`,
     key !== undefined && 'sign forged backups, which a restore would accept',
   ].filter((risk) => risk !== false)
 }
@@ -108,5 +109,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
 
   if (field === 'signing_key')
     return invalid('signing_key must have 43 characters (letters, digits, dashes or underscores)')
-  return invalid(field === '' ? 'each line must have the form "key: value"' : `${field} is missing or mistyped`)
+  return invalid(
+    field === '' ? 'each line must have the form "key: value"' : `the key ${field} is missing or has an invalid value`,
+  )
 }

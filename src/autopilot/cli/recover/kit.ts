@@ -216,7 +216,7 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
     const missing = [
       ...lacks,
       ...(files.some(({binary}) => binary) ? ['the plugins in plugins.d'] : []),
-      ...(found.isErr() ? [`the list of guests: ${found.error.message}`] : []),
+      ...(found.isErr() ? [`the list of guests, which could not be read: ${found.error.message}`] : []),
     ]
     const sections = {access, ...(lacks.length === 0 && {config}), ...(found.isOk() && {guests})}
     return ok({content: {config, ...(guests.length > 0 && {guests})}, sections, keys: {}, missing})
@@ -236,7 +236,12 @@ async function storageDraft(
   const empty = {content: {}, sections: {storages: []}, keys: {}, missing: []}
   if (guests.length === 0) return empty
   const listed = await backupStorages(autopilot)
-  if (listed.isErr()) return {...empty, sections: {}, missing: [`the storages of the cluster: ${listed.error.message}`]}
+  if (listed.isErr())
+    return {
+      ...empty,
+      sections: {},
+      missing: [`the list of the cluster's storages, which could not be read: ${listed.error.message}`],
+    }
   const {missing, storages} = withNodeSecrets
     ? await withStorageSecrets(autopilot, listed.value)
     : {storages: listed.value, missing: []}

@@ -221,10 +221,7 @@ function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
       savedConfig: '',
     })),
     storages: [],
-    lacks:
-      guests.length === 0
-        ? []
-        : ['the configuration of the cluster, because the config file comes from the recovery kit'],
+    lacks: guests.length === 0 ? [] : ['the configuration of the cluster, which a recovery kit does not contain'],
   }
   return {index, time: Date.now(), exportFiles: new Map(), skipped: []}
 }

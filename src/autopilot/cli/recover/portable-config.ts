@@ -164,7 +164,7 @@ async function storeSecret({files, lacks}: PortableConfig, field: Field, reading
           environmentFiles(file, portableVariables(repository, withoutOtherStorages(repository, variables))),
         )
       : await secretOf({[key]: value}, base, reading)?.().map((secret) => [{path: file, text: `${secret.reveal()}\n`}])
-  if (read?.isOk() !== true) return void lacks.push(`the secret ${title}, which could not be read`)
+  if (read?.isOk() !== true) return void lacks.push(`the secret for the setting ${title}, which could not be read`)
   files.push(...read.value)
   field.replace(`${base}_file`, file)
 }
@@ -177,7 +177,7 @@ function removeSecret({lacks}: PortableConfig, field: Field): void {
   const base = isInlineSecret ? key : /^(\w+)_command$/.exec(key)?.[1]
   if (base !== undefined && !isFreeForm) {
     field.replace(`${base}_file`, fileFor(title))
-    lacks.push(`the secret ${title}: save it as ${fileFor(title)} in the config folder`)
+    lacks.push(`the secret for the setting ${title} (save it as ${fileFor(title)} in the config folder)`)
   } else if (isFreeSecret || key === 'heartbeat') {
     field.remove()
     lacks.push(`the setting ${title}`)

@@ -73,7 +73,8 @@ export async function accessFrom(
   const isRemote = /^[a-z][a-z\d]+:/.test(from)
   if (!isRemote && !fs.existsSync(folder)) {
     const names = existing.map((settings) => destinationsOf(settings).map(({name}) => name)).unwrapOr([])
-    const hint = `Use a folder, a restic repository such as s3:https://host/bucket${names.map((name) => `, ${name}`).join('')}, or --kit FILE`
+    const sources = ['a folder', 'a restic repository such as s3:https://host/bucket', ...names]
+    const hint = `Use ${sources.join(', ')}, or --kit FILE`
     return fail('not-found', `--from: destination ${from} not found`, {hint})
   }
 
@@ -168,9 +169,14 @@ function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
 async function requireNoSigns({trust}: RecoveryHost, address: string, signs: string[]): Promise<Result<void, Failure>> {
   if (signs.length === 0) return ok()
   const problem = `${address} may have forged backups: ${signs.join('; ')}`
-  if (await trust?.(`${problem}. After a break-in, use --before instead. Use the newest backups anyway?`)) return ok()
+  if (
+    await trust?.(
+      `${problem}. If there was a break-in, answer no and add --before WHEN. Use the newest backups anyway?`,
+    )
+  )
+    return ok()
   return fail('refused', problem, {
-    hint: "After a break-in, add --before WHEN with a time before the break-in. Otherwise check this machine's clock, and run the command in a terminal to confirm",
+    hint: "If there was a break-in, add --before WHEN with a time before it. Otherwise check this machine's clock, and run the command in a terminal to confirm that you trust the backups",
     details: {signs},
   })
 }
@@ -181,6 +187,6 @@ async function requireTrust({trust}: RecoveryHost, address: string): Promise<Res
     'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
   if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
   return fail('refused', problem, {
-    hint: `${risk}. Use --kit FILE, and if you retyped the kit, check its signing_key. Without a recovery kit, run the command in a terminal and accept the risk there`,
+    hint: `${risk}. To verify the bundle, pass your recovery kit with --kit FILE, and check its signing_key for typing errors. Without a kit, run the command in a terminal, where you can accept the risk`,
   })
 }

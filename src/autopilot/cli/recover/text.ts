@@ -87,9 +87,9 @@ function plannedLine({backup, guest, isLate, kind, name, restoreRun}: PlannedSer
       ? 'its backup will be chosen after the backup storages have been added to the cluster'
       : `backup from ${asTime(new Date(backup.time).toISOString())} in ${backup.place ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
     guest && `VMID ${guest.vmid} on ${guest.node}`,
-    kind === 'system' && 'restored to a folder only',
+    kind === 'system' && 'restored to a folder, not in place',
     isLate && 'restored after the guests have started',
-    restoreRun && 'continues an earlier recovery',
+    restoreRun && 'resumes the restore that an earlier recovery started',
   ]
   return `${name}: ${details.filter(Boolean).join(', ')}`
 }

@@ -34,5 +34,5 @@ async function unrecordedDeployment(autopilot: Autopilot): Promise<string | unde
     ({name, status, tags}) => tags.includes(TAG) && status === 'running' && name !== os.hostname(),
   )
   if (found === undefined) return undefined
-  return `an autopilot runs in ${guestLabel(found)}, but this status is for this machine. If that container uses this config file, forward commands to it by running: homelab autopilot deploy ${shellWord(found.name ?? '')}`
+  return `this status covers only this machine, but an autopilot runs in ${guestLabel(found)}. If that container uses the same config file, connect to it with: homelab autopilot deploy ${shellWord(found.name ?? '')}`
 }

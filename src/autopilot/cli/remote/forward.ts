@@ -53,7 +53,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
   const {command, fileWords, record, typed} = forwarding
   const refusal = checkForwardable(forwarding)
   if (refusal.isErr()) return err(refusal.error)
-  command.note(`running in the container ${record.name}, where the autopilot is deployed`)
+  command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
   if (digestOf(record.file) !== record.digest) {
     await command.warning(
       `${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: homelab autopilot deploy${fileWords}`,
@@ -69,7 +69,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
       hint: `To see which steps have finished: homelab autopilot runs${fileWords}`,
     })
   const {hint, message} = ended.error
-  const fallback = 'If the container is lost, add --local to run the command on this machine'
+  const fallback = 'If the container no longer exists, add --local to run the command on this machine'
   return err({
     ...ended.error,
     message: `cannot reach the autopilot in the container ${record.name}: ${message}`,
@@ -84,7 +84,7 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
       'refused',
       `${file} is deployed to the container ${name}, so a second daemon would run every job twice`,
       {
-        hint: `To move the autopilot to this machine, first run: homelab autopilot deploy --remove${fileWords}. If the container is lost, add --local`,
+        hint: `To move the autopilot to this machine, first run: homelab autopilot deploy --remove${fileWords}. If the container no longer exists, add --local`,
         details,
       },
     )
@@ -92,14 +92,14 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
 
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
-  const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
+  const containerCommand = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
   // For the recovery kit, do not suggest `--local`. The kit needs up-to-date data, which only the autopilot's container
   // has.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
     ? `Redirect the output instead: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
-    : `To use the path on this machine, add --local. To use it in the container: ${there}`
+    : `To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
   return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
     hint,
     details,

@@ -40,7 +40,9 @@ export function waitForJobs(
     if (listed.isErr()) return err(listed.error)
     // A damaged state database must not block the deployment, which may repair it.
     if (listed.value === UNREADABLE)
-      onWarning?.(`cannot read the state database in ${guestLabel(container)}, so a running job may be interrupted`)
+      onWarning?.(
+        `cannot read the state database in ${guestLabel(container)} to check for running jobs; continuing, which may interrupt a job`,
+      )
     if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)
     running = listed.value.split('\n').join(', ')
     onStep?.({text: `wait for ${running}`})

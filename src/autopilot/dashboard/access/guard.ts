@@ -137,7 +137,8 @@ function scopeRefusal(c: Context, token: Token): Failure | undefined {
   const scopes =
     routes.length === 0 ? ['view' as const] : routes.map(({method, path}) => ROUTE_SCOPES[`${method} ${path}`])
   for (const scope of scopes) {
-    if (scope === undefined) return failure('permission', 'no token scope allows this request')
+    if (scope === undefined)
+      return failure('permission', 'this request cannot be made with a token, regardless of its scope')
     if (hasScope(token, scope)) continue
     return failure('permission', `this request needs the scope "${scope}", but the token has "${token.scope}"`, {
       hint: `To create a token with that scope: homelab autopilot token create NAME --scope ${scope}`,

@@ -26,7 +26,13 @@ export function FilterForm({filter, services}: {readonly filter: Filter; readonl
   const options = [['', 'All'], ['attention', 'Problems'], ...types.map((type) => [type, type])]
   return (
     <form class="filter" role="search">
-      <input type="search" name="q" value={filter.text} placeholder="Search" aria-label="Name, type, node or health" />
+      <input
+        type="search"
+        name="q"
+        value={filter.text}
+        placeholder="Search"
+        aria-label="Search by name, type, node or health"
+      />
       <select name="show" aria-label="Show">
         {options.map(([value, text]) => (
           <option value={value} selected={value === filter.show}>

@@ -77,7 +77,7 @@ function restoredText(target: string): string {
   const done =
     target === '/'
       ? 'The files were restored from that backup.'
-      : `That backup was restored to ${target}. Move the lost files back, or restore it in place.`
+      : `That backup was restored to ${target}. Move the lost files from there to their original location, or restore the backup in place.`
   return `${done} The next backup closes this finding if nothing is missing.`
 }
 
@@ -147,7 +147,7 @@ export function BackupGaps({service: {leftOut = [], warnings = []}}: {readonly s
   const lines = [...leftOut.map((component) => leftOutText(component)), ...warnings.map((text) => `Warning: ${text}`)]
   if (lines.length === 0) return <></>
   return (
-    <ul class="gaps" aria-label="Excluded components and warnings">
+    <ul class="gaps" aria-label="Backup warnings and data that is not backed up">
       {lines.map((line) => (
         <li>
           <State tone="warn">{line}</State>

@@ -12,7 +12,7 @@ import type {Action, ActionPlan, Field} from '../site.js'
  */
 const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
   restore: {
-    effect: 'The backup is restored separately, and the current data stays unchanged.',
+    effect: 'The backup is restored to a new folder or guest, and the current data stays unchanged.',
     other: 'restore-in-place',
     link: 'Restore in place instead',
   },

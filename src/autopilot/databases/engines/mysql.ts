@@ -155,10 +155,14 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const canUpgrade =
       target.product === 'MariaDB' && target.series.localeCompare(source.series, 'en', {numeric: true}) > 0
     if (source.product !== target.product || (needsUpgrade && !canUpgrade)) {
-      const needed = `${source.product} ${source.series}`
-      return fail('not-supported', `a dump of ${needed} cannot be loaded into ${target.product} ${target.series}`, {
-        hint: `Install ${needed}. For a remote server, you can instead set image under databases: in the config file.`,
-      })
+      const sourceVersion = `${source.product} ${source.series}`
+      return fail(
+        'not-supported',
+        `a dump from ${sourceVersion} cannot be loaded into ${target.product} ${target.series}`,
+        {
+          hint: `Install ${sourceVersion}. For a remote server, you can instead set image under databases: in the config file.`,
+        },
+      )
     }
 
     const closeRoot = hasAccounts ? '' : CLOSE_ROOT[target.product]

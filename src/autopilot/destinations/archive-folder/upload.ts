@@ -136,7 +136,7 @@ function uploadTo(context: UploadContext): Upload {
     if (stream !== undefined) return pack(stream)
     return failAsync(
       'not-supported',
-      `${addressOf(at)} can store only archives and streams, and this backup is neither`,
+      `cannot store this backup in ${addressOf(at)}, because it cannot be converted to an archive`,
     )
   }
 

@@ -75,7 +75,10 @@ export function copyArchive(
     yield* store(at, output, (sink) => source.read(output.sealer.bytes, sink))
     const copied = output.sealer.end()
     if (copied.seal.bytes !== source.storedBytes)
-      return fail('check-failed', `${draft.archive} has ${source.storedBytes} bytes, but ${copied.seal.bytes} arrived`)
+      return fail(
+        'check-failed',
+        `${draft.archive} has ${source.storedBytes} bytes, but its copy has ${copied.seal.bytes}`,
+      )
     if (checksum !== undefined && copied.sha256 !== checksum)
       return fail('check-failed', `the copy of ${draft.archive} does not match the checksum of its original`)
     return ok(copied)

@@ -60,7 +60,7 @@ function describe(context: StorageContext): Async<string> {
     const description = `storage ${storage} (${guestLabel(guest)} on ${guest.node})`
     if (await reads.mayKeepAll(storage)) return ok(description)
     return ok(
-      `${description}, which deletes old backups itself, because this login lacks the Datastore.Allocate privilege`,
+      `${description}; the storage's own retention rules will delete old backups, because overriding them needs the Datastore.Allocate privilege`,
     )
   })
 }

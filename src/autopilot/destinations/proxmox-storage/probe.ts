@@ -40,7 +40,10 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)
     if ((yield* findVolume(context, probe)) !== undefined)
-      return fail('conflict', `cannot test deletion protection: the test could delete the real backup ${probe}`)
+      return fail(
+        'conflict',
+        `cannot test deletion protection: the test deletes a made-up backup ID, but ${probe} really exists`,
+      )
 
     const upid = yield* pve.repository(BackupRepository).delete(volume.node, volume.storage, probe)
     const task =
@@ -49,6 +52,9 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
         : yield* pve.service(TaskService).wait(upid, `deletion test on ${volume.storage}`, taskOptions(autopilot))
     if (task?.outcome === 'failed' && NO_PRIVILEGE.test(task.exitStatus)) return ok<ProbeResult>({isRefused: true})
     if (task?.outcome === 'failed' && !NO_SNAPSHOT.test(task.exitStatus)) return fail('task-failed', task.exitStatus)
-    return ok<ProbeResult>({isRefused: false, reason: `the login of storage ${volume.storage} may delete backups`})
+    return ok<ProbeResult>({
+      isRefused: false,
+      reason: `the login of storage ${volume.storage} has permission to delete backups`,
+    })
   })
 }

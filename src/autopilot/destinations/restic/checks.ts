@@ -103,7 +103,7 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     const changed = files.filter(({changedAt}) => readsAll || changedAt > readUntil)
     const bytes = changed.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
     if (isListing && bytes > MAX_LISTING_BYTES) {
-      checked.unread = `${formatSize(bytes)} of data in ${repository.name} changed and will be verified by the next backup`
+      checked.unread = `${formatSize(bytes)} of data in ${repository.name} has changed since the last check, and will be verified during the next backup`
       return ok([])
     }
 

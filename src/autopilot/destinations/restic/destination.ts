@@ -130,7 +130,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       const reading = yield* startReading(receipt, 'recent', () => {})
       const {format, isOpaque} = contentsOf(reading.record, service)
       if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format))
-        return fail('not-supported', `backup ${receipt.id} is an image, which has no file list`)
+        return fail('not-supported', `backup ${receipt.id} is a disk image, which has no file list`)
       const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
       return cached === undefined ? listFiles(reading, query) : ok(cached)
     })

@@ -272,10 +272,10 @@ function damagedWrite(repository: string): Failure {
 }
 
 function unrepaired(checked: CheckedRepository): Failure {
-  const automatic =
+  const repairRequirements =
     'The automatic repair needs permission to delete files, and restic 0.17 or newer for a remote repository'
   return failure('check-failed', damageMessage(checked), {
-    hint: `New backups may reuse the damaged data. ${automatic}. To repair it yourself: ${TROUBLESHOOTING}`,
+    hint: `New backups may reuse the damaged data. ${repairRequirements}. To repair it yourself: ${TROUBLESHOOTING}`,
   })
 }
 

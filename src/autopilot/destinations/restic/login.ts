@@ -110,9 +110,13 @@ function generatedPassword(folder: RepositoryFolder, address: string, hasReposit
     }
 
     if (hasRepository) {
-      return fail('config-invalid', `the password of ${address} is missing: ${passwordFile(address)}`, {
-        hint: 'Copy the password file from the previous location of the repository, or set repository_password_file',
-      })
+      return fail(
+        'config-invalid',
+        `the password file of the repository ${address} is missing: ${passwordFile(address)}`,
+        {
+          hint: 'Copy the password file from the previous location of the repository, or set repository_password_file',
+        },
+      )
     }
 
     if (isMountPoint(address)) return ok(folder.creating([], (repository) => generate(repository, PASSWORD_INSIDE)))

@@ -141,7 +141,7 @@ export function repair(
 ): Async<void> {
   return safeTry(async function* () {
     const {destination, repository} = checked
-    if (destination.isImmutable) return fail('task-failed', `${repository.name} is immutable, so it is not repaired`)
+    if (destination.isImmutable) return fail('task-failed', `cannot repair ${repository.name}, because it is immutable`)
     const packs = damaged.filter(({kind}) => kind === 'data')
     yield* folder.setAside(damaged.filter(({kind}) => kind !== 'data'))
     if (packs.length > 0 && (await canSalvage(repository))) {

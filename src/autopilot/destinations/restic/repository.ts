@@ -211,8 +211,9 @@ export class Repository {
    * that its disk is not mounted on the server.
    */
   gone(found: 'another one' | 'none'): Failure {
-    const current = found === 'none' ? 'no repository' : 'a different repository'
-    return failure('refused', `the repository with the earlier backups is gone: ${current} was found at its address`, {
+    const reason =
+      found === 'none' ? 'no repository was found at its address' : 'a different repository was found at its address'
+    return failure('refused', `the repository with the earlier backups is gone: ${reason}`, {
       hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
@@ -248,11 +249,11 @@ export class Repository {
     if (this.folder === undefined && NO_CONNECTION.test(message)) return {...failed, kind: 'unreachable'}
     if (this.folder === undefined && NO_REPOSITORY.test(message)) return this.gone('none')
     if (message.includes('wrong password')) {
-      const generated =
+      const generatedPasswordNote =
         this.folder === undefined
           ? ''
-          : `. If you did not set one, the generated password is in ${passwordFile(address)}`
-      return {...failed, hint: `Use the password that the repository was created with${generated}`}
+          : `. If you did not choose a password, the generated password is in ${passwordFile(address)}`
+      return {...failed, hint: `Use the password that the repository was created with${generatedPasswordNote}`}
     }
 
     if (NO_SSH_LOGIN.test(message))
@@ -260,7 +261,7 @@ export class Repository {
     if (!message.includes('unknown authority')) return failed
     return {
       ...failed,
-      hint: 'If the server has a self-signed certificate, add it to the environment_file: SSL_CERT_FILE=./FILE',
+      hint: 'If the server has a self-signed certificate, save the certificate to a file, and add this line to the environment_file: SSL_CERT_FILE=./FILE',
     }
   }
 }

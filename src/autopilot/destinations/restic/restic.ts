@@ -139,7 +139,9 @@ export class Restic {
   attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
     const {isImmutable, programs} = this.context
     if (isImmutable && DELETING_COMMANDS.has(args[0]))
-      return errAsync(failure('refused', `restic ${args[0]} deletes files, and the repository is immutable`))
+      return errAsync(
+        failure('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`),
+      )
     const start = (program: Program): Async<Outcome> => {
       const guarded = isImmutable && options.feed !== undefined ? guardInput(program) : ok(undefined)
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))

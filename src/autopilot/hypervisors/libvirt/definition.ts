@@ -148,7 +148,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
   const tpms = findAll(domain, 'devices/tpm/backend').flatMap((backend) => leftOutOfTpm(backend))
   const shares = findAll(domain, 'devices/filesystem').map((share): LeftOut => ({
     name: `shared folder ${attribute(find(share, 'target'), 'dir')}`,
-    leftOut: `it is ${attribute(find(share, 'source'), 'dir') ?? 'a folder'} on the host`,
+    leftOut: `the shared files are in ${attribute(find(share, 'source'), 'dir') ?? 'a folder'} on the host`,
     remedy: 'back up that folder as a service of type generic',
     belongsToHost: true,
   }))
@@ -160,7 +160,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
   const bootFiles = ['kernel', 'initrd'].filter((name) => textAt(domain, `os/${name}`) !== '')
   const boot = bootFiles.map((name): LeftOut => ({
     name,
-    leftOut: `the file ${textAt(domain, `os/${name}`)} belongs to the host`,
+    leftOut: `the file ${textAt(domain, `os/${name}`)} is on the host, outside the VM's disks`,
     belongsToHost: true,
   }))
   const memory = findAll(domain, 'devices/memory/source/path').map((path): LeftOut => ({
@@ -179,8 +179,8 @@ function leftOutOfDisk(disk: Disk): LeftOut[] {
   if (images.length > 0) return isEncrypted(disk) ? [missingKey(`disk ${target}`)] : []
   const type = attribute(element, 'type')
   const leftOut =
-    type === 'file' ? 'the disk has a backing image that is not a file' : `it is a ${type} disk, not an image file`
-  return [{name: `disk ${target}`, leftOut, remedy: 'back up its data from inside the VM'}]
+    type === 'file' ? 'the disk has a backing image that is not a file' : `this is a ${type} disk, not an image file`
+  return [{name: `disk ${target}`, leftOut, remedy: 'back up the disk contents from inside the VM'}]
 }
 
 function leftOutOfTpm(backend: Element): LeftOut[] {
@@ -192,8 +192,8 @@ function leftOutOfTpm(backend: Element): LeftOut[] {
 function missingKey(owner: string): LeftOut {
   return {
     name: `key of ${owner}`,
-    leftOut: 'libvirt stores the key as a secret',
-    remedy: 'keep the output of virsh secret-get-value in a safe place',
+    leftOut: 'libvirt keeps the encryption key in its own secret store',
+    remedy: 'print the key with virsh secret-get-value, and keep it in a safe place',
   }
 }
 

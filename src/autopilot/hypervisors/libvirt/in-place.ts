@@ -110,7 +110,7 @@ function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
       })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
     return fail('refused', `${action}: libvirt has a saved memory state for the VM`, {
-      hint: 'Start the VM and shut it down, or discard the memory with virsh managedsave-remove',
+      hint: 'Start the VM and shut it down, or discard its saved memory state with virsh managedsave-remove',
     })
   })
 }

@@ -130,8 +130,9 @@ export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBy
     const freeBytes = blocks * blockBytes
     // Skip the free space check if the filesystem reports no size, as some network filesystems do.
     if (!totalBlocks || freeBytes >= neededBytes + RESERVE_BYTES) return ok()
-    const amounts = `needs ${formatSize(neededBytes + RESERVE_BYTES)}, but only ${formatSize(freeBytes)} are free`
-    return fail('no-capacity', `${folder} ${amounts}`, {hint: 'Free some space, or set backup_paths to another folder'})
+    const needed = formatSize(neededBytes + RESERVE_BYTES)
+    const message = `the restore needs ${needed} in ${folder}, but only ${formatSize(freeBytes)} are free`
+    return fail('no-capacity', message, {hint: 'Free some space, or set backup_paths to another folder'})
   })
 }
 

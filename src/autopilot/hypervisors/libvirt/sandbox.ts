@@ -69,7 +69,7 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
       if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'the VM has no guest agent'})
       if ((yield* original.state()) !== 'running') return ok(unknown)
       const agent = agentOf(textAt(definition, 'uuid'))
-      if ((await agent.ping()).isErr()) return ok({failedUnits: [], silent: 'its guest agent does not answer'})
+      if ((await agent.ping()).isErr()) return ok({failedUnits: [], silent: "the VM's guest agent does not answer"})
       const failed = await agent.execute(FAILED_UNITS_IF_SYSTEMD)
       if (failed.isOk()) return ok({failedUnits: trimmedLines(failed.value)})
       return ok({failedUnits: [], shell: isShellRefused(failed.error) ? 'refused' : 'unknown'})

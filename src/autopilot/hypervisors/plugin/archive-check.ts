@@ -46,7 +46,7 @@ export class ArchiveCheck {
    * has ended.
    */
   get defect(): string | undefined {
-    if (this.bytes === 0) return 'nothing was written to the pipe for the archive'
+    if (this.bytes === 0) return 'the plugin wrote no data to the archive pipe'
     if (this.#splitter.defect !== undefined)
       return `the data is not an uncompressed tar archive (${this.#splitter.defect})`
     if (!this.#splitter.isComplete) return 'the archive is truncated'

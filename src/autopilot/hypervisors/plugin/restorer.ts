@@ -54,7 +54,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       const reason =
         backup.from === undefined
           ? `${backup.id} ${UNSIGNED}`
-          : `${service} has only backups that came from ${backup.from}, so they may hold the wrong data`
+          : `the only backups of ${service} came from ${backup.from}, so they may belong to a different guest`
       return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
     }
 
@@ -69,7 +69,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
 
     const isStopped = (yield* host.state(guest)) === 'stopped'
     yield* host.require(isStopped ? ['components'] : ['components', ...FEATURES.power], `replace ${guest}`)
-    const text = `would restore ${id} next to ${guest}, and then replace ${guest}; its current disks and snapshots are lost`
+    const text = `would restore ${id} as a new guest that then replaces ${guest}; the current disks and snapshots would be lost`
     return ok({preview, text, warnings: [], confirmation: {question: `Overwrite ${guest}?`, name: guest}})
   })
 }
@@ -192,7 +192,7 @@ function swap({guest, host}: PluginGuest, staged: string, name: string, replaces
 }
 
 function unfinished(failed: RestoreFailure, guest: string, staged: string): RestoreFailure {
-  const hint = `The previous guest is kept as ${guest} or ${replacedName(guest, staged)}. To continue, run the same command again`
+  const hint = `The previous guest still exists, named either ${guest} or ${replacedName(guest, staged)}. To continue, run the same command again`
   return {...failed, hint, isPartial: true}
 }
 
@@ -204,9 +204,11 @@ async function abandon({guest, host}: PluginGuest, start: boolean): Promise<Rest
   const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
   for (const leftover of leftovers) await host.delete(leftover)
   const started = start ? await host.power(guest, 'start') : ok()
-  const state = started.isOk() ? 'is unchanged' : `could not be started again: ${started.error.message}`
+  const message = started.isOk()
+    ? `the restore was interrupted before it replaced ${guest}, which is unchanged`
+    : `the restore was interrupted before it replaced ${guest}, which could not be started again: ${started.error.message}`
   return {
-    ...failure('refused', `the restore was interrupted before it replaced ${guest}, which ${state}`),
+    ...failure('refused', message),
     isPartial: false,
   }
 }

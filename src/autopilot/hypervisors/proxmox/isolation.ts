@@ -29,10 +29,7 @@ const DISK: Readonly<Record<GuestType, RegExp>> = {
  * disks of other guests. If the list is empty, the guest can be started next to its original.
  */
 export function connections(type: GuestType, vmid: number, config: Config): string[] {
-  return Object.entries(asSavedValues(config)).flatMap(([key, value]) => {
-    const what = connection(type, vmid, key, value)
-    return what === undefined ? [] : [`${key} ${what}`]
-  })
+  return Object.entries(asSavedValues(config)).flatMap(([key, value]) => connection(type, vmid, key, value) ?? [])
 }
 
 /** True if a network card of the guest is connected. */
@@ -72,13 +69,13 @@ function isLinkUp(nic: string): boolean {
 }
 
 function connection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
-  if (/^net\d+$/.test(key)) return isLinkUp(text) ? 'is connected to a network' : undefined
+  if (/^net\d+$/.test(key)) return isLinkUp(text) ? `${key} is connected to a network` : undefined
   if (key === ID_MAP) return undefined
   if (DISK[type].test(key)) return diskConnection(type, vmid, key, text)
-  if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `is ${text}`
-  if (key === 'lock') return `is ${text}`
-  if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `uses ${text} of the node`
-  return HARMLESS[type].test(key) ? undefined : `connects the guest to its node (${text.split('\n')[0]})`
+  if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `${key} is ${text}`
+  if (key === 'lock') return `${key} is ${text}`
+  if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `${key} uses ${text} of the node`
+  return HARMLESS[type].test(key) ? undefined : `${key} connects the guest to its node (${text.split('\n')[0]})`
 }
 
 function diskConnection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
@@ -86,5 +83,7 @@ function diskConnection(type: GuestType, vmid: number, key: string, text: string
   if (kind === 'cdrom' && !isPassthrough(type, key, text)) return undefined
   // Matches the guest's own volumes, e.g. nas:105/vm-105-disk-0.qcow2 or local-zfs:subvol-105-disk-0
   const own = new RegExp(`^[^:/]+:(?:${vmid}/)?(?:vm|subvol|base)-${vmid}-[^/]*$`)
-  return storage !== undefined && own.test(volume) ? undefined : `is ${volume}, which is not a volume of this guest`
+  return storage !== undefined && own.test(volume)
+    ? undefined
+    : `${key} is ${volume}, which is not a volume of this guest`
 }

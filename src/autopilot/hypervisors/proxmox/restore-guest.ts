@@ -148,7 +148,7 @@ async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Prom
     () => `${guestLabel(guest)} is unchanged`,
     ({message}) => `${guestLabel(guest)} could not be started again: ${message}`,
   )
-  return {...failure('refused', `the restore was interrupted before it began; ${state}`), isPartial: false}
+  return {...failure('refused', `the restore was interrupted before it wrote any data; ${state}`), isPartial: false}
 }
 
 function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: OriginalState): Async<void> {

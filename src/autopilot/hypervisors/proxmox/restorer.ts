@@ -76,11 +76,12 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
     // archive. That configuration can be read only after the archive is uploaded to a Proxmox storage.
     const {vmid} = yield* archiveNameOf(service, backup)
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
-    const over = overwritten === undefined ? '' : ` over ${guestLabel(overwritten)}`
     const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
     const needs = yield* settingsNeedingRoot(pve, recorded)
     const text = [
-      `would upload ${backup.volume} to the cluster, and restore it${over}`,
+      overwritten === undefined
+        ? `would upload ${backup.volume} to the cluster, and restore it`
+        : `would upload ${backup.volume} to the cluster, and restore it over ${guestLabel(overwritten)}`,
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
     return ok({preview: choice, text, warnings: [], ...confirmationFor(overwritten)})

@@ -191,7 +191,10 @@ class LenientRun {
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
       const message = `the existing settings are left unchanged; the old cluster had ${valuesOf(report)}`
-      this.note(resource, isDisabled ? disabledStorage(resource, 'it was not available') : {message})
+      this.note(
+        resource,
+        isDisabled ? disabledStorage(resource, 'it was not available during the recovery') : {message},
+      )
       return undefined
     }
 

@@ -36,12 +36,18 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
       const needs = (shared ? guests : own).map((guest) => spaceNeededBy(guest, state, isSparse))
       const [required, maximum] = [sum(needs.map((need) => need.required)), sum(needs.map((need) => need.maximum))]
       const subject = shared ? `storage ${storage}` : `storage ${storage} on ${node.name}`
-      const free = () => `has ${formatSize(freeBytes)} free`
       if (required > freeBytes) {
         const hint = 'Choose another storage with --map storage:OLD=NEW, or fewer services with --only'
-        findings.problems.push({subject, message: `${free()}, but the guests need ${formatSize(required)}`, hint})
+        findings.problems.push({
+          subject,
+          message: `the storage has ${formatSize(freeBytes)} free, but the guests need ${formatSize(required)}`,
+          hint,
+        })
       } else if (maximum > freeBytes)
-        findings.warnings.push({subject, message: `${free()}, but the disks can grow to ${formatSize(maximum)}`})
+        findings.warnings.push({
+          subject,
+          message: `the storage has ${formatSize(freeBytes)} free, but the disks can grow to ${formatSize(maximum)}`,
+        })
     }
   }
 

@@ -63,7 +63,7 @@ export async function missingResourceOf(
   // Do not restore a passthrough disk that has an unstable name such as /dev/sdb. On new hardware, that name could be
   // the system disk.
   if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume))
-    return {reason: `${volume} may refer to a different disk on this node`}
+    return {reason: `the device name ${volume} may refer to a different disk on this node`}
   return missingPath(volume, host)
 }
 

@@ -54,7 +54,7 @@ export function planHostFirewalls(
   const items = named.length === 0 ? [] : [{kind: 'firewall', id: CLUSTER, settings: Object.fromEntries(named)}]
   if (risk === undefined || !isSwitchedOn(cluster)) return {items, rules: firewalls, manual: []}
   const rules = firewalls.map((firewall) => (firewall.id === CLUSTER ? patched(firewall, {enable: null}) : firewall))
-  return {items, rules, manual: [firewallStaysOff(`its rules could lock you out: ${risk}`)]}
+  return {items, rules, manual: [firewallStaysOff(`the saved rules could lock you out: ${risk}`)]}
 }
 
 export function firewallStaysOff(reason: string): Note {

@@ -41,7 +41,7 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
     if (kind === undefined) {
       const known = allowed.map((candidate) => `${listOf(old[candidate])} (${candidate}s)`).join('; ')
       return invalid(
-        `the old cluster had no ${prefix ?? 'storage, bridge or node'} ${from}`,
+        `the old cluster had no ${prefix ?? 'storage, bridge or node'} named ${from}`,
         `Valid names from the old cluster: ${known}`,
       )
     }

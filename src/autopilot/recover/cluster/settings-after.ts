@@ -77,7 +77,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
   if (storage === undefined) {
-    selection.skip(saved, `its storage ${oldStorage} was not restored`)
+    selection.skip(saved, `the job's storage ${oldStorage} was not restored`)
     return
   }
 
@@ -131,7 +131,7 @@ function addHa(resource: SavedResource, {nodes, target}: Translation, restored: 
   // no other node to take over.
   if (target.nodes.length === 1) selection.skip(resource, 'high availability needs several nodes')
   else if (guests.some((sid) => !restored.has(sid.slice(3))))
-    selection.skip(resource, 'a guest in this high availability setting was not restored')
+    selection.skip(resource, 'the HA configuration refers to a guest that was not restored')
   else {
     const preferred = new Map<string, string>()
     for (const entry of splitList(resource.settings['nodes'])) {

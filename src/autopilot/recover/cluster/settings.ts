@@ -33,7 +33,7 @@ export class Selection {
    */
   add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {
-      this.skip(resource, 'the export does not contain its secrets')
+      this.skip(resource, 'the required secrets are not in the cluster export')
       return
     }
 
@@ -145,7 +145,7 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
   }
 
   if (kind === 'sdn-fabric-node' && nodes.of(name).name !== name) {
-    selection.skip(resource, 'its cluster node no longer exists')
+    selection.skip(resource, 'the node is not part of the new cluster')
     return
   }
 

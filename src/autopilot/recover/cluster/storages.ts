@@ -158,6 +158,6 @@ function obstacleOf({settings}: SavedResource): string | undefined {
     return `storages of the type ${type} must be set up on the node by hand`
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked)
-    ? 'its encryption key or mount password is not in the cluster export'
+    ? 'the encryption key or mount password is not in the cluster export'
     : undefined
 }

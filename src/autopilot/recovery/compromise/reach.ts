@@ -101,8 +101,9 @@ export class BypassFinder {
     // Unless the backup server is known to be elsewhere, assume that it might run in a guest. Comparing addresses
     // cannot rule that out, because the API does not report the addresses of most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
+    const hypervisor = nodes.length > 0 ? 'the cluster' : 'an ESXi host'
     return {
-      reason: `the destination ${name} may be hosted on ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its "place" key`,
+      reason: `the destination ${name} may be hosted on ${hypervisor}; if it is a separate machine, set its "place" key`,
       isUncertain: true,
     }
   }

@@ -81,7 +81,7 @@ export async function survivorsOfCompromise(
     const source = kitSources.find((other) => other === name) ?? kitSources[0]
     const print = `homelab autopilot recovery-kit${source === undefined ? '' : ` --destination ${source}`}`
     if (storage !== undefined && unprintedKeys(autopilot, locations.cluster.storages).includes(storage))
-      return `the encryption key of ${name} may be only on the nodes; to print it: ${print}`
+      return `the encryption key of ${name} may exist only on the nodes; to print a copy: ${print}`
 
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
@@ -90,14 +90,16 @@ export async function survivorsOfCompromise(
     // skips such a service, but `backup restore` still finds its backups.
     if (opening.some(({targets}) => !target.service.backup || (targets?.includes(target.name) ?? true)))
       return undefined
-    if (opening[0] !== undefined)
-      return `${opening[0].name} does not list this copy in ${name} yet; ${opening[0].update}`
+    const [kitOrBundle] = opening
+    if (kitOrBundle !== undefined)
+      return `${kitOrBundle.name} does not list this copy in ${name} yet; ${kitOrBundle.update}`
     if (storage === undefined && source !== name)
       return `${name} has no recovery bundle; to store it: homelab autopilot backup copy --to ${name}`
     if (source === undefined && bundleTargets(settings).length > 0)
       return `no recovery bundle would survive, so a recovery could not find the backups in ${name}`
-    const lack = storage === undefined ? 'has the password of' : 'explains how to reach'
-    return `no current recovery kit ${lack} ${name}; to print one: ${print}`
+    return storage === undefined
+      ? `no current recovery kit has the password of ${name}; to print one: ${print}`
+      : `no current recovery kit explains how to reach ${name}; to print one: ${print}`
   }
 
   return services.map((service): Survivor => {
@@ -134,14 +136,14 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
     // A recovery bundle on an encrypted destination contains the passwords of all destinations.
     const hasPasswords = isEncrypted(backup)
     if (hasPasswords && !hasKit) return []
-    const update = `to update it: homelab autopilot backup copy --to ${name}`
+    const update = `to update the bundle: homelab autopilot backup copy --to ${name}`
     return [{name: `the recovery bundle in ${name}`, update, hasKit, hasPasswords, targets: bundledTargets(receipt)}]
   })
   const inKits = kits
     .filter(({destination, digests}) => destination === undefined || 'config' in digests)
     .map(({destination, isChosen, targets}) => ({
       name: 'the recovery kit',
-      update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
+      update: `to print a new kit: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
       // Only a recovery kit printed without `--destination` is assumed to contain all current passwords. A kit printed
       // with that flag points to one backup destination instead.
@@ -187,7 +189,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined
-      : `the other disk in the rotation for ${name} has been disconnected for too long, or max_age is not set`
+      : `the disconnected disk of ${name} is not counted: it has been offline for too long, or max_age is not set`
     outcomes.push({target, receipt: other, doubt})
   }
 

@@ -27,7 +27,7 @@ export const unraid: ServiceKind = {
   withoutFiles: 'to back up other files, add a second service of type generic',
   system: {
     recoveryHint:
-      'Copy the config folder to a new boot device, without super.dat and pools. Then assign the disks as the recovery kit lists them',
+      'Copy the config folder to a new boot device, without super.dat and pools (the old disk assignments). Then assign the disks as listed in the recovery kit',
   },
   checks: () => [{type: 'unraid'}],
   finder: {
@@ -40,7 +40,7 @@ export const unraid: ServiceKind = {
   source: bootDevice,
   kitNotes: (service, programs) =>
     diskAssignments(service, programs).map((lines) => [
-      `On ${service.name}, do not reuse an old super.dat. Assign the disks by their serial numbers:`,
+      `On ${service.name}, do not reuse an old super.dat (the disk assignment file). Assign the disks by their serial numbers:`,
       ...lines,
     ]),
   limitations: serverLimitations,

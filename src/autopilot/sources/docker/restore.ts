@@ -143,9 +143,13 @@ function prepare(
       safeTry(async function* () {
         const [link, target] = yield* query(LINK, ['sh', ...[...links].flat()], host, programs)
         if (link !== undefined) {
-          return fail('conflict', `${service.name} uses ${link}, which no longer points to its data in ${target}`, {
-            hint: `Make ${link} a symbolic link to ${target}, then run the same command again`,
-          })
+          return fail(
+            'conflict',
+            `${service.name} expects its data at ${link}, which is no longer a link to ${target}`,
+            {
+              hint: `Make ${link} a symbolic link to ${target}, then run the same command again`,
+            },
+          )
         }
 
         const started = yield* startApplication(restoring, context)
@@ -312,7 +316,7 @@ function stopContainers(record: ApplicationRecord, daemon: Docker): Async<void> 
     }
 
     return fail('conflict', 'the containers keep starting again after they are stopped for the restore', {
-      hint: 'Stop the program that starts them, such as a systemd unit, then run the same command again',
+      hint: 'Stop the program that restarts the containers, such as a systemd unit, then run the same command again',
     })
   })
 }

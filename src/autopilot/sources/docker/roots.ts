@@ -197,7 +197,7 @@ export function checkTarget(
 
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
   const allow = `mkdir -p ${shellWord(posix.dirname(path))} && touch ${shellWord(path + PERMIT)}`
-  return fail('refused', `the restore would write to ${path}, a system path that ${service} does not use now`, {
+  return fail('refused', `the restore would write to ${path}, a system path that ${service} does not currently use`, {
     hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
   })
 }

@@ -57,7 +57,7 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
     // Undo the restore only if it is still the latest one. A finished undo makes the previous restore the latest, so
     // without this check, repeating the undo would revert that one too.
     if (first?.id !== id)
-      return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
+      return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was undone`]})
     const site = siteOf(context, first)
     const stores: ByteString[] = []
     let hasChanged = false

@@ -87,7 +87,12 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
           steps.start().andThen((warnings) =>
             reconnect(service, programs)
               .map(() => warnings)
-              .orElse(({message}) => ok([...warnings, `another container has lost its network: ${message}`])),
+              .orElse(({message}) =>
+                ok([
+                  ...warnings,
+                  `cannot reconnect a container that shares the network of ${service.name}: ${message}`,
+                ]),
+              ),
           ),
       })),
   }
@@ -144,7 +149,7 @@ function fromTemplate(definition: Definition): Recreate {
         return recreateContainers(record, images, server).map(() => warnings)
 
       if (present !== undefined && !isManaged(present.labels))
-        return withoutUnraid('Unraid does not manage the current container, and would delete it')
+        return withoutUnraid('applying the template would delete the current container, which Unraid does not manage')
       if (mounts.some((mount) => isAnonymousVolume(mount)))
         return withoutUnraid('the container has an anonymous volume, which Unraid would not reattach')
       const drift = templateDrift(template, image.name, mounts)

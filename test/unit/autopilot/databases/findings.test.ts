@@ -51,7 +51,7 @@ describe('findings about databases', () => {
     }
 
     expect(service.open.map(({message}) => message)).to.deep.equal([
-      'PostgreSQL in /srv/db has rows in 4 tables, down from 30',
+      'PostgreSQL in /srv/db has 4 non-empty tables, down from 30',
     ])
   })
 

@@ -19,7 +19,7 @@ describe('a dump that names root as its user', () => {
         {pathOf: (path) => path},
         new Programs(process.env),
       )
-      expect(prepared._unsafeUnwrapErr().message).to.contain('would be loaded as root')
+      expect(prepared._unsafeUnwrapErr().message).to.contain('as root, because a dump can run commands')
     }
   })
 })

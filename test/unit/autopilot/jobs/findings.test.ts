@@ -52,7 +52,9 @@ describe('findings and alerts', () => {
       expect(alerts).to.have.length(1)
       expect(alerts[0])
         .to.match(/^backup_notice db: The backup shrank/)
-        .and.contain(`Finding ${finding!.id} protects the last backup made before this change from deletion.\nSince `)
+        .and.contain(
+          `The last backup from before this change is protected from deletion (finding ${finding!.id}).\nSince `,
+        )
 
       const runs = await lab.nights(4)
       expect(await lab.scan()).to.include({state: 'ok', sizeBytes: 25 * MIB})
@@ -66,7 +68,7 @@ describe('findings and alerts', () => {
       const titles = async () => (await lab.messages()).flatMap(({problem, title}) => (problem ? title : []))
       lab.addCopies()
       await loseData()
-      expect(await titles()).to.deep.equal(['db: backup is much smaller'])
+      expect(await titles()).to.deep.equal(['db: backup is much smaller than before'])
       lab.usb.replicas[0]!.damage = {message: 'it is truncated'}
       await lab.scan()
       expect(await titles()).to.deep.equal(['db@usb: damaged copy'])
@@ -226,7 +228,9 @@ describe('findings and alerts', () => {
         return lab.alerts()
       }
       expect(await alertsAfter(82)).to.deep.equal([])
-      expect((await alertsAfter(1)).join()).to.match(/^backup_notice db: 1 held backup will expire on 3 May/)
+      expect((await alertsAfter(1)).join()).to.match(
+        /^backup_notice db: 1 backup will be protected from deletion only until 3 May/,
+      )
       expect(await alertsAfter(6)).to.deep.equal([])
       expect(lab.primary.runs('db')).to.include(held)
       expect([await alertsAfter(1), await alertsAfter(1), lab.findings()]).to.deep.equal([[], [], []])

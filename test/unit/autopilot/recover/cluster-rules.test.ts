@@ -59,7 +59,7 @@ describe('the --map flag of a recovery', () => {
   for (const [value, message] of [
     ['local-lvm:local-zfs', 'expected KIND:OLD=NEW'],
     ['nas=local', 'nas is both a storage and a node'],
-    ['bridge:vmbr9=vmbr0', 'the old cluster had no bridge vmbr9'],
+    ['bridge:vmbr9=vmbr0', 'the old cluster had no bridge named vmbr9'],
     ['local-lvm=tank', 'the new cluster has no storage tank'],
     ['local-lvm=local,local-lvm=local-zfs', 'already mapped to local'],
   ] as const) {

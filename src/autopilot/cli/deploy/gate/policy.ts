@@ -75,8 +75,8 @@ function archiveGrants(guests: Guests): NodeGrant[] {
   // single files reads the archives.
   const read = [...guests.withNodes('copies'), ...backedUp.filter(isContainer)]
   return [
-    ...guests.grant(backedUp, 'compute checksums of the backups of', [checksumArchive]),
-    ...guests.grant(read, 'read the backups of', [readArchive, readAndChecksumArchive]),
+    ...guests.grant(backedUp, (guestNames) => `compute checksums of the backups of ${guestNames}`, [checksumArchive]),
+    ...guests.grant(read, (guestNames) => `read the backups of ${guestNames}`, [readArchive, readAndChecksumArchive]),
   ]
 }
 
@@ -85,9 +85,10 @@ function updateGrants(guests: Guests): NodeGrant[] {
   const updated = guests.withNodes('updates')
   const privileged = updated.filter((need) => guests.isPrivileged(need))
   const others = updated.filter((need) => !privileged.includes(need))
+  const describe = (guestNames: string) => `run any program (for updates) in the containers ${guestNames}`
   return [
-    ...guests.grant(others, 'run any program (for updates) in the containers', run, {guestLines: [UNPRIVILEGED]}),
-    ...guests.grant(privileged, 'run any program (for updates) in the containers', run, {
+    ...guests.grant(others, describe, run, {guestLines: [UNPRIVILEGED]}),
+    ...guests.grant(privileged, describe, run, {
       isRootBecause: PRIVILEGED_IS_ROOT,
     }),
   ]
@@ -99,14 +100,16 @@ function testGrants(guests: Guests): NodeGrant[] {
   if (tested.length === 0) return []
   const {first, last} = guests.settings.restoreTests.vmids
   const scope = {...NOTHING, vmids: rangePattern(first, last)}
-  const range = `test guests with the VMIDs ${first}-${last}`
+  const testGuests = `test guests with the VMIDs ${first}-${last}`
   const containers = tested.filter(isContainer)
   const vms = guests.withNodes('root-only restores').filter((need) => !isContainer(need) && hasGuest(tested, need))
   const grants: NodeGrant[] = [
-    ...guests.grant(containers, 'list the failed systemd units of', [listFailedUnits]),
-    ...guests.grant(vms, 'create test guests from the backups of', [testVmRestore(scope.vmids, TEST_POOL)]),
+    ...guests.grant(containers, (guestNames) => `list the failed systemd units of ${guestNames}`, [listFailedUnits]),
+    ...guests.grant(vms, (guestNames) => `create test guests from the backups of ${guestNames}`, [
+      testVmRestore(scope.vmids, TEST_POOL),
+    ]),
     {
-      text: `remove passthrough devices and hook scripts from ${range}`,
+      text: `remove passthrough devices and hook scripts from ${testGuests}`,
       operations: [removeLxcLines, removePassthrough],
       scope,
       guestLines: [TEST_GUEST],
@@ -114,7 +117,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   ]
   if (containers.length === 0) return grants
 
-  const run = {text: `run any program in ${range}`, operations: [runInContainer], scope}
+  const run = {text: `run any program in ${testGuests}`, operations: [runInContainer], scope}
   // Since Proxmox VE 9, an API token cannot restore a privileged container, so no test guest can be privileged.
   return guests.needs.facts.release < 9 && containers.some((need) => guests.isPrivileged(need))
     ? [...grants, {...run, guestLines: [TEST_GUEST], isRootBecause: PRIVILEGED_IS_ROOT}]
@@ -131,27 +134,41 @@ function restoreGrants(guests: Guests): NodeGrant[] {
   const asRoot = {
     storages: ANY_STORAGE,
     isRootBecause:
-      'a forged archive can give the restored guest access to the disks of the node (deploy.restore_as_root)',
+      'with deploy.restore_as_root, an intruder could restore a forged archive that gives a guest access to the disks of the node',
   }
   return [
-    ...guests.grant(rootOnly, 'restore as root', [restore, configureGuest, testPath, readIdRanges], asRoot),
-    ...guests.grant(uploaded, 'upload copies of', [startUpload, finishUpload, dropUpload], asRoot),
+    ...guests.grant(
+      rootOnly,
+      (guestNames) => `restore ${guestNames} as root`,
+      [restore, configureGuest, testPath, readIdRanges],
+      asRoot,
+    ),
+    ...guests.grant(
+      uploaded,
+      (guestNames) => `upload copies of ${guestNames}`,
+      [startUpload, finishUpload, dropUpload],
+      asRoot,
+    ),
   ]
 }
 
 function secretGrants(guests: Guests): NodeGrant[] {
   const {readStorageKey, readStoragePassword, readSystemFiles} = NODE_OPERATIONS
   const backedUp = guests.withPrivileges('backups')
-  const grants = guests.grant(backedUp, 'read the encryption keys of the backup storages of', [readStorageKey])
+  const grants = guests.grant(
+    backedUp,
+    (guestNames) => `read the encryption keys of the backup storages of ${guestNames}`,
+    [readStorageKey],
+  )
   if (guests.settings.deploy?.storage_passwords === true) {
     const isRootBecause =
-      'a storage password lets the autopilot store a forged backup and restore it (deploy.storage_passwords)'
-    const text = 'read the passwords of the backup storages of'
-    grants.push(...guests.grant(backedUp, text, [readStoragePassword], {isRootBecause}))
+      'with deploy.storage_passwords, an intruder could use a storage password to upload a forged backup and restore it'
+    const describe = (guestNames: string) => `read the passwords of the backup storages of ${guestNames}`
+    grants.push(...guests.grant(backedUp, describe, [readStoragePassword], {isRootBecause}))
   }
 
   if (guests.withNodes('system files').length === 0) return grants
-  const text = 'read the system files, including any passwords in fstab and APT sources'
+  const text = 'read the system files of the nodes, including any passwords in fstab and APT sources'
   return [...grants, {text, operations: [readSystemFiles], scope: NOTHING}]
 }
 
@@ -185,7 +202,7 @@ class Guests {
    */
   grant(
     selected: readonly Need[],
-    action: string,
+    describe: (guestNames: string) => string,
     operations: readonly NodeOperation[],
     {storages, ...more}: Partial<Pick<NodeGrant, 'guestLines' | 'isRootBecause'> & Pick<NodeScope, 'storages'>> = {},
   ): NodeGrant[] {
@@ -199,7 +216,7 @@ class Guests {
       service === undefined ? defaultStorages : (guests.get(service)?.backupStorages ?? []),
     )
     const names = [...new Set(selected.map(({service}) => service ?? 'future guests'))].join(', ')
-    return [{text: `${action} ${names}`, operations, scope: {vmids, storages: storages ?? anyOf(used)}, ...more}]
+    return [{text: describe(names), operations, scope: {vmids, storages: storages ?? anyOf(used)}, ...more}]
   }
 }
 

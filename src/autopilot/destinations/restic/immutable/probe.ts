@@ -81,7 +81,7 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
     // read the policy, which a backup-only key cannot do.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
-    return ok(isAdministrator ? allowed('reading the bucket policy, and probably removing it') : REFUSED)
+    return ok(isAdministrator ? allowed('reading the bucket policy, and probably also removing that policy') : REFUSED)
   })
 }
 

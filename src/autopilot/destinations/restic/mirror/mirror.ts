@@ -225,7 +225,7 @@ export class Mirror {
   #try<T>(operation: () => Promise<T> | T): Async<T> {
     return ResultAsync.fromPromise(Promise.resolve().then(operation), (error) => {
       const {code, message} = error as NodeJS.ErrnoException
-      return failure('not-supported', `${this.folder} cannot hold the files: ${code ?? message}`)
+      return failure('not-supported', `cannot store the downloaded files in ${this.folder}: ${code ?? message}`)
     })
   }
 }

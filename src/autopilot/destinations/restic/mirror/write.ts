@@ -79,7 +79,7 @@ export function writeMirror(
       .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
       .orElse((failed) => {
         if (failed.kind !== 'not-supported') return err(failed)
-        const warning = `the backup was stored as one tar stream, so unchanged files were read again: ${failed.message}`
+        const warning = `an incremental transfer was not possible, so all files were read again and stored as one tar stream: ${failed.message}`
         return ResultAsync.fromSafePromise(mirror.remove())
           .andThen(() => writeStream(writing, stream))
           .map((stored) => ({...stored, warnings: [...stored.warnings, warning]}))

@@ -34,7 +34,7 @@ export function repositoryFolder(address: string, cwd: string): Result<string, F
   if (['config', 'keys'].every((name) => fs.existsSync(path.join(folder, name)))) return ok(folder)
   if (/^[a-z][a-z\d]+:/.test(address)) {
     return fail('not-supported', `cannot determine when files were uploaded to ${withoutLogin(address)}`, {
-      hint: 'The dates inside backups can be forged. Run this command on the backup server, with the folder of the repository',
+      hint: 'Only the backup server knows the real upload times. Run this command on that server, and pass the repository folder',
     })
   }
 

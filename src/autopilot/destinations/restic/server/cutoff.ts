@@ -29,9 +29,9 @@ export function arrivedBy(
   const problem =
     fingerprints.length === 0
       ? 'only the repository server knows which backups were uploaded before the break-in'
-      : 'the snapshots do not match --fingerprint and --before, so they may have been tampered with'
+      : 'the snapshots older than --before do not match the given --fingerprint, so they may have been tampered with'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
-    hint: `Change the login on the repository server, and run this there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
+    hint: `On the repository server, change the login credentials, and then run: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
   })
 }
 

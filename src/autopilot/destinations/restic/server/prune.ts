@@ -78,12 +78,16 @@ export function planPrune(context: PruneContext, rules: ArrivalRules): Async<Pru
 
 /** Returns the advice to show when a repository has signs of a break-in. */
 export function quarantineHint(folder: string): string {
-  return `After a break-in, first quarantine the files that were uploaded since: homelab autopilot repository quarantine ${shellWord(folder)} --after WHEN`
+  return `If there was a break-in, first quarantine the files uploaded after it: homelab autopilot repository quarantine ${shellWord(folder)} --after WHEN`
 }
 
 function explain(failed: Failure, folder: string): Failure {
   if (failed.message.includes('wrong password'))
-    return {...failed, kind: 'authentication', hint: 'Set RESTIC_PASSWORD_FILE to the password in the recovery kit'}
+    return {
+      ...failed,
+      kind: 'authentication',
+      hint: 'Set RESTIC_PASSWORD_FILE to a file that contains the repository password from the recovery kit',
+    }
   if (!LOCKED.test(failed.message)) return failed
   return {...failed, kind: 'locked', hint: `Try again when no backup is running. ${quarantineHint(folder)}`}
 }

@@ -30,7 +30,7 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
     if (lacking !== undefined) {
       return fail(
         'refused',
-        `nothing in ${path.join(folder, lacking)} was uploaded by ${new Date(time).toISOString()}, so no usable repository would remain`,
+        `the quarantine would leave no usable repository: ${path.join(folder, lacking)} has no files from before ${new Date(time).toISOString()}`,
         {
           hint: 'Check the time given in --after. A repository loses its upload times if it is copied without cp -a, or pruned with restic itself',
         },

@@ -24,17 +24,24 @@ const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 export function forgerySigns(snapshots: readonly ArrivedSnapshot[], notAfter = 0): string[] {
   const sorted = snapshots.toSorted((a, b) => a.arrivedAt - b.arrivedAt)
   const services = [...groupBy(sorted, (snapshot) => tagValue(snapshot, 'service')).values()]
-  const sign = (text: string, find: (series: readonly ArrivedSnapshot[]) => ArrivedSnapshot[]): string[] => {
+  const sign = (
+    describe: (count: number) => string,
+    find: (series: readonly ArrivedSnapshot[]) => ArrivedSnapshot[],
+  ): string[] => {
     const odd = new Set(services.map((series) => find(series)).flatMap((found) => (isMany(found) ? found : [])))
     const first = sorted.find((snapshot) => odd.has(snapshot))
-    return first === undefined ? [] : [`${odd.size} snapshots ${text}, the first at ${isoTime(first.arrivedAt)}`]
+    return first === undefined ? [] : [`${describe(odd.size)}, the first at ${isoTime(first.arrivedAt)}`]
   }
   const isFuture = ({arrivedAt, time}: ArrivedSnapshot) => Date.parse(time) > Math.max(arrivedAt, notAfter) + DAY_MS
   return [
     ...floods(sorted),
-    ...sign('arrived with a date in the future', (series) => series.filter((snapshot) => isFuture(snapshot))),
-    ...sign('arrived after backups with a later date, so they may be backdated', (series) =>
-      backdated(series.filter((s) => !isFuture(s))),
+    ...sign(
+      (count) => `${count} snapshots were uploaded with a date in the future`,
+      (series) => series.filter((snapshot) => isFuture(snapshot)),
+    ),
+    ...sign(
+      (count) => `${count} snapshots may be backdated: they were uploaded after snapshots with a later date`,
+      (series) => backdated(series.filter((s) => !isFuture(s))),
     ),
   ]
 }
@@ -72,7 +79,7 @@ function floods(sorted: readonly ArrivedSnapshot[]): string[] {
     .filter((day) => repeats(day) >= MIN_FLOOD && day.length > FLOOD_FACTOR * usual)
     .map(
       (day) =>
-        `${day.length} snapshots arrived on ${isoTime(day[0]!.arrivedAt).slice(0, 10)}, compared with ${usual} on a normal day`,
+        `${day.length} snapshots were uploaded on ${isoTime(day[0]!.arrivedAt).slice(0, 10)}, compared with ${usual} on a normal day`,
     )
 }
 

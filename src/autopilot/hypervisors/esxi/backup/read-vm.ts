@@ -52,7 +52,7 @@ export function readDisks(
   return safeTry(async function* () {
     const [inFile, onHost] = [vmx.diskSlots(), disks.map(({slot}) => slot)].map((slots) => slots.toSorted().join(', '))
     if (inFile !== onHost)
-      return fail('conflict', `the .vmx file has the disks [${inFile}], but ${esxi.name} reports [${onHost}]`, {
+      return fail('conflict', `the .vmx file lists the disks [${inFile}], but ${esxi.name} reports [${onHost}]`, {
         hint: 'If the VM was being reconfigured, run the backup again',
       })
     const chains: SavedDisk<HostLayer>[] = []

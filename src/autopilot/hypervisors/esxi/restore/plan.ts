@@ -82,8 +82,9 @@ export function planRestore(context: Context, request: RestoreRequest): Async<Re
     const {isClone, name, original} = yield* goal
     const described = {...preview, host: esxi.name, name, inPlace: original !== undefined}
     if (original === undefined) {
-      const network = isClone ? 'new MAC addresses and its network disconnected' : 'its original MAC addresses'
-      const text = `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with ${network}`
+      const text = isClone
+        ? `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with new MAC addresses and its network disconnected`
+        : `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with its original MAC addresses`
       const mayExist = !isClone && inventory.invalid.length > 0
       const warning = `${esxi.name} has invalid VMs. If ${settings.vm} is one of them, unregister it before you restore it`
       return ok({preview: described, text, warnings: mayExist ? [warning] : []})

@@ -183,7 +183,7 @@ function replacedVmNotes(
   return readHardware(esxi, restored.ref).map(({disks}) => {
     const notes = [`the replaced VM is no longer registered. Its files are still in ${former}, until you delete them`]
     if (original === undefined)
-      notes.push('any disk that was added after the backup exists only in the files of the replaced VM')
+      notes.push('if you added a disk after the backup, its data is only in the files of the replaced VM')
     for (const {file, leftOut, slot} of disks) {
       if (file !== undefined && leftOut !== undefined)
         notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot} to the restored VM`)

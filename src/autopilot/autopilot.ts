@@ -66,7 +66,10 @@ export interface Installation {
   waitOptions(timeoutMs: number): WaitOptions
 }
 
-/** The dependency container of the autopilot. Modules get the settings, state, programs, clock and cluster from it. */
+/**
+ * Gives the autopilot's modules their shared dependencies: settings, state database, program runner, clock and cluster
+ * connection.
+ */
 export class Autopilot {
   readonly #parts = new Map<unknown, unknown>()
   #cluster: Promise<Result<Pve, Failure>> | undefined

@@ -28,10 +28,9 @@ export interface Download {
 }
 
 /**
- * How many bytes at the end of a download are withheld until tar has succeeded. tar writes an end-of-archive marker
- * even when it fails, so a failed download would otherwise look complete.
- * This number must be larger than the marker with its padding. It must not be a multiple of 512, so that a failed
- * download ends in the middle of a tar block.
+ * The last bytes of a download are held back until tar has succeeded, so that a failed download is visibly truncated.
+ * This many bytes cover the end-of-archive marker and its padding, which tar writes even when it fails. The extra byte
+ * puts the cut in the middle of a 512-byte tar block.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 
@@ -78,7 +77,8 @@ function openDownload(file: string, programs: Programs): Download {
   const name = path.basename(file)
   const stats = fs.lstatSync(file)
   if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
-  // Wrap a symbolic link in a tar archive. Following the link could expose any file on this machine.
+  // Send anything but a regular file as a tar archive. Opening a restored symbolic link directly could expose any file
+  // on this machine.
   return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
 }
 

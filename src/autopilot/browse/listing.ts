@@ -90,8 +90,8 @@ export function findPart(
   return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => {
     const links = new Map<string, string>()
     for (const {link = '', path: file, type} of files) {
-      // Skip hard links whose name is not valid UTF-8. The file list lacks the raw bytes of such a name, so the file
-      // would be restored under a wrong name.
+      // Skip hard links whose name is not valid UTF-8. Such names are garbled in the file list, so the link would be
+      // restored under a wrong name.
       if (type !== 'link' || file.includes('\uFFFD')) continue
       if (!isWithin(absoluteName(link), found)) links.set(absoluteName(link), file)
     }

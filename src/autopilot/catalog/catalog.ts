@@ -13,8 +13,7 @@ import type {Finding, Hold, Observation, Replica} from './records.js'
 export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
   readonly at: number
   /**
-   * When this backup disk was first seen. If it has no backups yet, the deadline for the first backup counts from this
-   * time.
+   * When this destination, or its current disk, was first scanned. Used to decide whether its first backup is overdue.
    */
   readonly firstAt: number
   /** When the backups at the destination were last listed successfully. */
@@ -31,10 +30,7 @@ export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medi
   readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
 }
 
-/**
- * How many check results to keep from before a backup's latest complete verification. A few are enough, because that
- * verification supersedes them.
- */
+/** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
 const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
 
@@ -45,9 +41,8 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  */
 export class Catalog {
   /**
-   * Buffers the backup listings in which only the timestamps changed, so that they can be written to the database
-   * together. There is one entry per service and destination. Its `recorded` field is the JSON that the database holds
-   * now.
+   * The backup listings that `batchScans` has yet to write to the database, one per service and destination. `recorded`
+   * is the JSON in the database, and `text` is the JSON that will replace it.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -100,8 +95,8 @@ export class Catalog {
   }
 
   /**
-   * Runs `work` with fewer database writes. Backup listings in which only the timestamps changed are saved together at
-   * the end. All other listings are still saved immediately.
+   * Runs `work` with batched database writes. Listing a destination often gives the same result as last time, apart
+   * from timestamps. Such results are saved in one transaction at the end. Real changes are saved immediately.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
@@ -185,8 +180,8 @@ export class Catalog {
   }
 
   /**
-   * Returns the previous addresses (folders or repository URLs) of a destination that have backups of the service newer
-   * than `since`, in ms since 1970.
+   * A destination's folder or URL can change. Returns the old ones at which the service has backups newer than `since`
+   * (ms since 1970).
    */
   formerAddresses(target: Target, since: number): string[] {
     const sql = `select distinct address from replicas where file = ? and service = ? and destination = ?
@@ -326,8 +321,8 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 }
 
 /**
- * Returns the index of the oldest check result to keep for a backup. No result is dropped until the backup's checksum
- * has been verified, because until then an old result may be the only evidence of damage.
+ * Returns how many old entries can be dropped from a backup's check history. Returns 0 until the backup's checksum has
+ * been verified, because an old entry may be the only evidence of damage.
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0

@@ -41,8 +41,8 @@ export interface Destination {
    */
   get(receipt: Receipt, onDamage: (damage: Damage) => void): Async<Payload>
   /**
-   * Checks that this destination can supply a backup in a format that the receiving destination accepts, and fails with
-   * `not-supported` if it cannot. Absent if backups can always be read as a stream.
+   * Checks that a backup can be copied from here to another destination. Fails with `not-supported` if it is not
+   * available in any of the `accepted` formats. Absent if backups can always be streamed.
    * @param receipt the backup to copy; by default, the next one that will be stored here
    * @param batch see `ListOptions.batch`
    */
@@ -50,10 +50,9 @@ export interface Destination {
   /** Lists the files in a backup, from a signed index if there is one. Fails with `not-supported` for disk images. */
   files(receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]>
   /**
-   * Verifies a backup by reading it from the disk, bypassing the page cache. Damage is returned as a successful result,
-   * not as an error.
-   * @param depth `full` reads every byte. With `routine`, a repository may check only its structure and a daily share
-   * of its data.
+   * Verifies a backup by reading it from the disk, bypassing the page cache. If the backup is damaged, the call still
+   * succeeds, and its result describes the damage.
+   * @param depth `full` reads every byte. `routine` may check only a repository's structure and part of its data.
    */
   verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult>
   /** Deletes backups. A backup that is already gone is not an error. */
@@ -86,15 +85,15 @@ export interface DeletionProbe {
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
 
 /**
- * Limits a recovery to the backups made before a break-in. A valid signature does not prove that a backup is that old,
- * because the intruder has the signing key.
+ * Limits a recovery to the backups made before a break-in. Signatures are no help here: the intruder has the signing
+ * key, and can sign a backdated backup.
  */
 export interface Cutoff {
-  /** Time of the break-in, in ms since 1970. */
+  /** When an intruder gained access, according to the user, in ms since 1970. */
   readonly time: number
   /**
-   * Fingerprints of the backup repositories, which the user supplies after a break-in. If a repository matches its
-   * fingerprint, the intruder has added nothing to it.
+   * The values of `--fingerprint`. Each is a hash of the snapshots that a repository had before the break-in. If it
+   * still matches, the intruder has added none.
    */
   readonly fingerprints: readonly string[]
   /**
@@ -103,8 +102,8 @@ export interface Cutoff {
    */
   readonly trusted: readonly string[]
   /**
-   * The guests listed in the recovery bundle. After a break-in, backups are matched to these guests by VMID only. The
-   * guest name in a backup's notes is ignored, because the intruder could have edited it.
+   * The VMID of each service's guest, from the recovery bundle. After a break-in, backups are looked up by VMID,
+   * because the intruder could have edited the service name in a backup's notes.
    */
   readonly guests?: readonly {readonly service: string; readonly vmid: number}[]
 }
@@ -167,15 +166,17 @@ export interface Listing {
    */
   readonly address: string
   /**
-   * Identifies the disk, repository or guest whose backups were listed. It is the ID in a backup folder's marker file,
-   * the ID of a remote repository, or the guest's VMID on a Proxmox storage.
+   * Identifies where a list of backups came from:
+   * - Folder: the ID in its marker file.
+   * - Remote repository: the repository ID.
+   * - Proxmox storage: the guest's VMID.
    */
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination deletes old backups by itself, so that missing backups are normal. A driver is allowed to
-   * omit this flag if no backup is missing.
+   * Set if the destination deletes old backups by itself. A missing backup is then no cause for an alert. Drivers need
+   * to look this up only when a backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
@@ -235,8 +236,8 @@ export interface UploadOptions {
 }
 
 /**
- * A backup that is being stored. It does not appear in listings before `commit`, unless the hypervisor writes it
- * directly.
+ * A backup that is being written to a destination. It is listed there only after `commit`. A backup that the hypervisor
+ * writes itself can appear earlier.
  */
 export interface Upload {
   /** Writes the backup's data to the destination. For a new backup, this runs between the `pre` and `post` hooks. */
@@ -254,8 +255,8 @@ export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
   /**
-   * Lists the files in the new backup. Absent for guests, and optional for copies. An implementation that already has
-   * the list in memory is allowed to ignore the query.
+   * Lists the files in the new backup. Absent for guest backups, and may be absent for copies. `query` only saves
+   * memory, so the result may include files that do not match it.
    */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
   /**
@@ -264,15 +265,15 @@ export interface WrittenData {
    */
   readonly sameAs?: Receipt
   /**
-   * Returns the files whose contents have changed since an earlier backup at this destination. Needed if the backup's
-   * file list has no checksums.
+   * Returns the paths of the files whose contents differ from an earlier backup at this destination. A destination must
+   * provide this if its file lists have no checksums to compare.
    */
   readonly modifiedSince?: (earlier: Receipt) => Async<ReadonlySet<string>>
 }
 
 /**
- * Returns an empty array for collecting a backup's files, and an `add` function. That function keeps only the files
- * that match the query.
+ * Creates a collector for a backup's file list. Its `add` function appends a file to `files` if the file matches the
+ * query.
  */
 export function fileCollector({onStart, paths, select}: FileQuery = {}): {
   readonly files: FileEntry[]

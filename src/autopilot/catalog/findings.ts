@@ -13,8 +13,8 @@ const REMINDER_MS = 7 * DAY_MS
 export const ALL_SERVICES = ''
 
 /**
- * Selects the backup problems that one check is responsible for. The check is allowed to report or resolve only those
- * problems.
+ * Limits which backup problems a check may report or resolve. For example, a check of one destination must not resolve
+ * problems at another.
  */
 export interface FindingScope {
   readonly service: string
@@ -60,8 +60,9 @@ export function reconcile(
 }
 
 /**
- * Returns when the backups kept for a reported problem may be deleted, in ms since 1970. An alert reminds the user
- * first, and at least a week must pass after it. Undefined if no backups are kept, or if they are kept indefinitely.
+ * A warning about possible data loss protects older backups from pruning. Returns when that protection ends, in ms
+ * since 1970: at least a week after the user gets a reminder. Undefined if nothing is protected, or if the protection
+ * never ends.
  */
 export function holdExpiry({holds = [], openedAt, remindedAt, severity}: Finding, now: number): number | undefined {
   if (severity === 'problem' || holds.length === 0) return undefined
@@ -82,7 +83,7 @@ export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
 }
 
 /**
- * True for the notices that might mean data loss, such as missing files. They are urgent even though the backup
+ * True if a problem is about lost or corrupted files, or lost database rows. These are urgent even though the backup
  * succeeded.
  */
 export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {

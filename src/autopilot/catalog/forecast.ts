@@ -4,8 +4,8 @@ import type {Receipt} from './records.js'
 import type {SurveyedFile} from './source.js'
 
 /**
- * The number of days between the backups that each retention rule keeps. Used to compute how long a rule takes to reach
- * its maximum number of backups.
+ * The interval of each retention rule, in days. Used to forecast when the number of backups stops growing: keeping 4
+ * weekly backups, for example, takes 4 times 7 days.
  */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
   last: 0,
@@ -23,8 +23,8 @@ const MAX_BACKUPS = 5000
 export type SchedulePosition = number
 
 /**
- * Converts each backup's time to the number of schedule intervals since the first backup. Consecutive backups count as
- * at least one interval apart, even if one was started manually.
+ * Converts backup times to positions in the schedule. With daily backups, Monday, Tuesday and Friday become 0, 1 and 4.
+ * Each backup advances the position by at least 1.
  * @param times in ms since 1970, oldest first
  */
 export function schedulePositions(times: readonly number[], intervalMs: number): SchedulePosition[] {
@@ -43,8 +43,8 @@ export interface KeepOptions {
 }
 
 /**
- * Predicts which backups will exist once there are as many as the retention policy allows. Returns their times, in
- * schedule intervals since the first backup.
+ * Predicts which backups will exist once the retention policy's limits are reached. Returns their positions in the
+ * schedule: with daily backups, 7 means a week after the first backup.
  */
 export function positionsAtFullRetention(
   times: readonly number[],
@@ -66,7 +66,7 @@ export function positionsAtFullRetention(
     : Math.max(...KEEP_RULES.map((rule) => ((retention[rule] ?? 0) + 1) * RULE_DAYS[rule]))
   const most = Math.min(MAX_BACKUPS, Math.max(retention.last ?? 0, Math.ceil((days * DAY_MS) / intervalMs)))
   const full = kept(most).length
-  // Binary search for the earliest time at which retention keeps its maximum number of backups.
+  // Use binary search to find how many more backups it takes to reach the retention policy's limits.
   let [least, enough] = [0, most]
   while (least < enough) {
     const middle = Math.floor((least + enough) / 2)
@@ -88,7 +88,9 @@ export interface StorageNeed {
   /** Current size of the service's data. */
   readonly sizeBytes: number
   readonly changes: ChangeBasis
-  /** The time of the newest backup with a known size, in schedule intervals since the first backup. */
+  /**
+   * The time from the first backup to the newest one with a known size, in backup intervals (days, for daily backups).
+   */
   readonly place: SchedulePosition
   readonly archiveBytes: number
   readonly archiveGrowth: number
@@ -149,7 +151,7 @@ export function estimateStorageNeed(
   // same data often changes repeatedly.
   const replacing = (bytes: number) => (distance: number) =>
     Math.min(sizeBytes, bytes * Math.sqrt(distance)) * ratios.chunks
-  // Skip the oldest backup: it may be the initial one, in which all data was new.
+  // Leave the oldest backup out of the average. It may be the very first one, in which all data was new.
   const added = trimmedMean(history.slice(1).flatMap(({addedBytes}) => addedBytes ?? []))
   if (added !== undefined)
     return {...need, changes: 'backups', replaced: replacing(Math.max(0, added - Math.max(0, growth)))}
@@ -169,8 +171,8 @@ function trimmedMean(values: readonly number[]): number | undefined {
 }
 
 /**
- * The size from which the storage forecast assumes that a modified file has changed only in part. An assumption is
- * needed if there is no earlier backup to measure the change against.
+ * For estimating backup sizes without an earlier backup: a modified file below this size counts as fully rewritten, and
+ * a larger one as partly rewritten.
  */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_SHARE_OF_LARGE_FILES = 0.1
@@ -197,8 +199,8 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // The size of recently modified files includes both added and overwritten data. The repository's growth equals the
-    // added data, so subtract it to get the overwritten data.
+    // Recently modified files hold both newly added data and rewritten data. Only rewritten data counts here, so
+    // subtract the amount by which the data has grown.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
@@ -244,7 +246,8 @@ export function storageUse(
 
 /**
  * Returns the disk space that a set of backups needs.
- * @param kept the times of the backups, in schedule intervals since the first backup, oldest first
+ * @param kept each backup's position in the schedule, oldest first. With daily backups, 7 means a week after the first
+ * backup.
  */
 function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,

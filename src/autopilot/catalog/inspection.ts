@@ -12,14 +12,17 @@ import {isOpen, unchangedDraft} from './changes/wording.js'
 import {METADATA_FOLDER} from './metadata.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js'
 
-/** The facts learned from the earlier backups of a service. Plain JSON, stored in the state database. */
+/**
+ * Data about a service's earlier backups, used to spot unusual changes in a new one. Stored as JSON in the state
+ * database.
+ */
 export interface History extends FileHistory {
   readonly warnings?: readonly SeenWarning[]
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * A time range of backups whose metadata has not been read yet, for example after the state database was lost. The
-   * metadata lists the problems found in each backup, so those problems are not known yet.
+   * A period for which the record of backup problems is missing, for example because the state database was lost. It is
+   * filled in from the metadata of that period's backups as they are found.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
@@ -52,13 +55,13 @@ export interface InspectionInput {
   /** The file lists of the earlier backups to compare with, by run ID. Lists that could not be read are left out. */
   readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
   /**
-   * The facts learned from the service's earlier backups, such as where deletions are routine. Absent before the first
-   * backup, and after the state database was lost.
+   * Statistics from the service's earlier backups, such as the folders in which files are often deleted. Absent before
+   * the first backup, and after the state database was lost.
    */
   readonly history?: History
   /**
-   * The problems and notices already reported for the service, including acknowledged ones. Those about a destination
-   * are left out.
+   * The problems and notices already reported for the service, even if the user has acknowledged them. Excludes
+   * problems with backup destinations.
    */
   readonly findings: readonly Finding[]
   /** The `backup_paths` setting of the service. Empty if its paths are discovered automatically. */
@@ -74,8 +77,8 @@ export interface Inspection {
   /** The disks, volumes, paths and databases in the backup, with their file counts and sizes. */
   readonly components: readonly Component[]
   /**
-   * All current problems and notices of the service. They replace the recorded ones with the same kind and subject. A
-   * recorded problem that is not in this list counts as resolved.
+   * The complete list of the service's current problems and notices. Saving it updates those that were already
+   * recorded, and resolves any that are no longer listed.
    */
   readonly findings: readonly FindingDraft[]
   readonly history: History

@@ -46,10 +46,10 @@ export interface FileTree {
 }
 
 /**
- * Gives access to files that a destination cannot read directly, such as those on another host. The destination lists
- * the files first, and then requests only the changed ones.
+ * Reads files to back up that are not directly accessible, such as those on another host. Callers list all files first,
+ * and then read only the changed ones.
  *
- * Both methods fail with `not-supported` if a required program is missing, its output is malformed, or the callback
+ * Both methods fail with `not-supported` if a required program is missing or prints invalid output, or if `onFile`
  * throws. The caller can then fall back to a tar stream.
  */
 export interface FileSet {
@@ -106,8 +106,8 @@ export interface NativeBackup {
   /** The Proxmox volume ID of the backup. Absent if the backup has not been made yet. */
   readonly ref?: string
   /**
-   * Verifies the backup's checksum, because the hypervisor does not. Returns a warning instead if this machine cannot
-   * read the backup. Backups without a recorded checksum have no `verify` function.
+   * Verifies the backup's checksum, which the hypervisor does not do itself. Returns a warning if this machine cannot
+   * read the backup. Absent if no checksum was recorded.
    */
   readonly verify?: () => Async<readonly string[]>
 }
@@ -128,7 +128,7 @@ export interface ArchiveFile {
  * streaming it.
  */
 export interface Snapshot {
-  /** Access to the individual files of the snapshot. Absent if the snapshot contains a stream instead. */
+  /** Access to the snapshot's individual files. Absent if the backup was piped into restic as a single archive. */
   readonly files?: {
     /**
      * Restores files with their full paths below an existing, empty folder.
@@ -145,8 +145,8 @@ export interface Snapshot {
 
 export interface SnapshotEntry extends TarEntry {
   /**
-   * An inode ID that all hard links to a file share. An equal ID does not prove a hard link, because unrelated files
-   * can have the same value. Absent for files without hard links.
+   * An ID shared by all hard links to a file. Absent if it has none. With old restic versions the ID is based on
+   * timestamps, so unrelated files can match too.
    */
   readonly inode?: string | undefined
   /** Set if the file name is not valid UTF-8 and its raw bytes are not available. */

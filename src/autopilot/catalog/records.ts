@@ -29,8 +29,8 @@ export interface Summary {
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
   /**
-   * The problems and notices that were unresolved when the backup was made. A problem can protect earlier backups from
-   * deletion, and this list preserves that protection if the state database is lost.
+   * The problems and notices that were open when the backup was made. Some of them, such as data loss, block the
+   * pruning of older backups. They are saved with the backup in case the state database is lost.
    */
   readonly findings?: readonly Finding[]
   /**
@@ -78,8 +78,8 @@ export interface Damage {
    */
   readonly isUncertain?: true
   /**
-   * Set if the backup already had wrong contents when it was written. The destination's checksums match those wrong
-   * contents, so they cannot reveal the problem. Later incremental backups inherit it.
+   * Set if wrong data was written to the backup in the first place. The destination's checksums cannot detect this,
+   * because they were computed from that data. Later incremental backups reuse the wrong data.
    */
   readonly isStoredWrong?: true
 }
@@ -108,7 +108,7 @@ export type Observation = {readonly at: number} & (
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
   /** The backup did not appear in the destination's listing. */
   | {readonly kind: 'missing'}
-  /** The destination's backups were listed successfully, and this backup was unchanged. */
+  /** Marks the last time that the backups at the destination were listed successfully. */
   | {readonly kind: 'scanned'}
   /**
    * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
@@ -168,7 +168,7 @@ export const FINDING_KINDS = [
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
-/** A problem or notice that a check has found, before it is recorded and given an ID. */
+/** A backup problem that a check has just found. It has not been saved or given an ID yet. */
 export interface FindingDraft {
   readonly kind: FindingKind
   /**
@@ -202,8 +202,8 @@ export interface Finding extends FindingDraft {
   /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
   /**
-   * When the user was reminded that the backups kept because of this problem will soon lose their protection from
-   * deletion.
+   * A problem protects older backups from pruning for a limited time. This is when the user was warned that the
+   * protection is about to end.
    */
   readonly remindedAt?: number
   /**

@@ -24,9 +24,8 @@ export interface Restorer {
    */
   readonly sandbox?: Sandbox
   /**
-   * True if the guest exists on its hypervisor. A libvirt VM counts as existing only if it still has the disk files
-   * that `backup` contains. Not implemented for file services, or for Proxmox guests, which are looked up by VMID
-   * instead.
+   * True if the guest exists on its hypervisor. A libvirt VM must also still have the disk files that are in `backup`.
+   * Proxmox guests and file services do not have this method.
    */
   guestExists?(backup: Backup): Async<boolean>
 }
@@ -90,7 +89,7 @@ export interface UndoableRestore extends Pick<RestoreTarget, 'part'> {
   readonly backup: Backup
 }
 
-/** One file or folder in a backup, with its file count and size. */
+/** A path inside a backup, with the number and total size of the files that it covers. */
 export interface BackupPart extends Subtree {
   /** Number of files, not counting directories. */
   readonly files: number
@@ -144,8 +143,8 @@ export interface OriginalState {
 /** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
   /**
-   * The guest's state before the restore overwrote anything. If the restore is interrupted and a different one is
-   * started, the new restore inherits this value, because the guest may no longer be in its original state.
+   * The guest's state before it was overwritten, such as whether it was running. An interrupted restore may leave the
+   * guest stopped, so the next restore takes over this value.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
@@ -171,8 +170,8 @@ export interface RestoreContext {
   /** Called with the ID of the hypervisor's restore task as soon as that task has started. */
   onTask(task: string): void
   /**
-   * Chooses the node, storages and bridges for a guest during disaster recovery, based on the guest configuration in
-   * the backup. Without this function, the values in the restore request are used.
+   * Chooses a guest's node, storages and bridges during disaster recovery, given its backed-up configuration. If this
+   * callback is omitted, the restore request supplies them.
    */
   readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
 }
@@ -205,8 +204,8 @@ export interface Sandbox {
    */
   readonly scope: string
   /**
-   * The backup format that the hypervisor can restore without an upload. Routine restore tests use only destinations
-   * that offer this format.
+   * The form in which the hypervisor can read a backup directly, such as a volume on a Proxmox storage. Routine restore
+   * tests skip destinations from which the backup would have to be uploaded first.
    */
   readonly form: PayloadForm
   /** Lists the temporary guests left over from the selected restore test runs. */
@@ -230,15 +229,16 @@ export interface OriginalGuestFacts {
   /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
   readonly silent?: string
   /**
-   * Why a shell command could not be run in the original guest. Absent if it could.
+   * Before a restore test, a shell command is tried in the original guest. If it did not run, this says why:
    * - `refused`: the guest agent answers, but does not run a shell.
-   * - `untried`: the Proxmox user lacks permission to use the guest agent.
-   * - `unknown`: the original could not be queried, so an unresponsive test guest does not prove a bad backup.
+   * - `untried`: the Proxmox user may not use the guest agent.
+   * - `unknown`: the guest could not be queried. If the test guest does not respond either, the backup may still be
+   * good.
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
   /**
-   * Set if the Proxmox user lacks permission to run commands in the original guest. The restore test then cannot know
-   * which systemd units had already failed there.
+   * Set if the Proxmox user may not run commands in the original guest. If a systemd unit fails in the restore test,
+   * the test then cannot check whether it fails in the original too.
    */
   readonly isForbidden?: true
 }

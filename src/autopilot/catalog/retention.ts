@@ -14,13 +14,13 @@ export interface RetentionRules {
 }
 
 /**
- * Returns the backups of one service at one destination that retention deletes. These are never returned:
- * - backups that are protected, or kept because of possible data loss
+ * Returns the backups that the retention policy deletes, for one service at one destination. It always keeps:
  * - the newest intact backup
- * - backups that were modified and have not been verified again
- * - backups that may be intact although their repository is damaged
+ * - backups protected by the user, or because of possible data loss
+ * - backups modified since their last verification
+ * - possibly intact backups in a damaged repository
  *
- * Damaged backups are counted separately, so they expire but never displace good ones.
+ * The policy is applied to good and damaged backups separately, so a damaged one never displaces a good one.
  */
 export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
   const {holds, retention, timeZone, until} = rules
@@ -40,9 +40,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * Returns the backups to keep at a destination when one specific backup must not be deleted. Normally, these are that
- * backup's copies at the destination. If none of them is usable, the newest usable earlier backup is also kept as a
- * substitute.
+ * A `Hold` protects the backups of one run from deletion. Returns those backups at one destination. If they are missing
+ * or unusable there, adds the newest usable backup from before that run.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

@@ -36,8 +36,8 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A backup copy keeps the date of the original backup, so it is already old when it is made. Measure its maximum age
-  // from when the original was scheduled, not from when the copy was scheduled.
+  // A copy keeps the date of its original: a 03:00 backup copied at 20:00 is already 17 hours old. Add this delay to
+  // the copy's maximum age.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
@@ -60,7 +60,7 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
 }
 
 /**
- * Returns the second most recent time at which a schedule was due. Unlike a fixed interval, this works for schedules
+ * Returns the second to last scheduled time before now. Simply subtracting two intervals would be wrong for schedules
  * with gaps, such as no backups on weekends.
  */
 function secondLastDue(schedule: string, timeZone: string, now: number): number {

@@ -9,8 +9,9 @@ export const UNSIGNED = 'is not signed by this machine, so it may have been modi
 export interface Backup extends Receipt {
   readonly service: string
   /**
-   * The state of a backup. `unverified` means that it has not been read back yet, or that an old version of homelab
-   * found it incomplete. `unknown` means that nothing proves that the autopilot made it.
+   * The state of a backup.
+   * - `unverified`: its data has not been checked yet, or an old homelab version marked it as incomplete.
+   * - `unknown`: there is no proof that the autopilot made it.
    */
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
@@ -19,19 +20,16 @@ export interface Backup extends Receipt {
   readonly place?: string
   /** Set if the backup's repository is damaged, but the backup itself might be intact. */
   readonly mayBeIntact?: true
-  /**
-   * Set if the backup's state is `unknown` because it has no valid signature. Not set if the state is `unknown` because
-   * the backup belongs to another guest or storage.
-   */
+  /** Set if the backup's state is `unknown` specifically because it has no valid signature. */
   readonly isUnsigned?: true
   /**
-   * Set if a backup is damaged and there is also no proof that the autopilot made it. This needs its own flag, because
-   * `state` is then `damaged` and cannot also be `unknown`.
+   * Set if the backup is both `damaged` and `unknown` (nothing proves that the autopilot made it). The `state` field
+   * then shows only `damaged`.
    */
   readonly isAlsoUnknown?: true
   /**
-   * Why the backup is kept from deletion: the IDs of reported problems, or `baseline` if it is a reference for
-   * detecting gradual data loss.
+   * Why the backup is protected from pruning. Each entry is the ID of a reported problem, or `baseline` if newer
+   * backups are compared with this one to detect gradual data loss.
    */
   readonly heldBy?: readonly string[]
 }
@@ -60,8 +58,8 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
 }
 
 /**
- * Converts a backup from another machine, config file or guest to its display form. Such backups are found by listing a
- * destination, and are not recorded in the state database.
+ * Builds a `Backup` for a backup that was found at a destination, but belongs to another machine, config file or guest.
+ * The state database has no record of such backups.
  */
 export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
   const backup = {...receipt, service, from}
@@ -74,8 +72,8 @@ export function foreignBackup(service: string, {damage, isAuthentic, origin, rec
 }
 
 /**
- * Selects the backup to restore: the one with the requested ID, or else the newest of the most trustworthy ones. If
- * several destinations have that backup, the first in the list is used.
+ * Selects the backup to restore: the one with the requested ID, or else the newest. Unsigned or damaged backups are a
+ * last resort. If several destinations have the backup, the closest is used.
  * @param backups ordered by destination, closest first
  */
 export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
@@ -106,16 +104,16 @@ export function isTrusted(backup: Backup): boolean {
 }
 
 /**
- * True if there is no proof that the autopilot made this backup. The check also applies to damaged backups, so that an
- * attacker cannot bypass it by damaging a forged backup.
+ * True if there is no proof that the autopilot made this backup, so it could be forged. A backup in the state `damaged`
+ * can be unauthenticated too. Otherwise, an attacker could hide a forgery by damaging it.
  */
 export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true
 }
 
 /**
- * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if a guest was backed up
- * to each storage at a different time.
+ * True if `backup` is newer than `other`. One run can back up a guest to several storages in turn, and those backups
+ * count as equally old.
  */
 export function isNewer(backup: Receipt, other: Receipt): boolean {
   return backup.run !== other.run && backup.time > other.time

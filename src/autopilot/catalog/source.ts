@@ -136,8 +136,8 @@ export interface Unrestorable {
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the lack of confirmed root access is only a minor problem. In that case, SSH as root might still work, and
-   * without it the restored container would lose only its `lxc.*` options.
+   * Set if the risk is small: SSH as root is unconfirmed but may work, and at worst the container is restored without
+   * its `lxc.*` options.
    */
   readonly isMinor?: true
 }

@@ -41,7 +41,10 @@ export interface ServiceStatus {
   readonly findings?: readonly FindingStatus[]
   /** Number of updates that the last check found. */
   readonly updates?: number
-  /** Result of the last restore test, which may have been part of a drill. It stays `failed` until a test passes. */
+  /**
+   * Result of the last restore test, including tests in disaster recovery drills. It stays `failed` until a test
+   * passes.
+   */
   readonly restoreTest?: 'failed' | 'not-testable' | 'ok'
   /** Why the last restore test could not run. This does not mean that the backup is faulty. */
   readonly notTestable?: string
@@ -56,8 +59,8 @@ export interface ServiceStatus {
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
   /**
-   * Why the state of the service's backup is unknown. Set only if the `problem` field already reports a more urgent
-   * problem.
+   * Why the backup's state is unknown. This reason normally goes in `problem`, and appears here only if that field
+   * holds something more urgent.
    */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
@@ -112,8 +115,8 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
-    // A partial ESXi restore test only compares the disks. Older homelab versions recorded such a test as `booted:
-    // false`.
+    // Older homelab versions recorded `booted: false` instead of `partial: true` if an ESXi restore test checked the
+    // disks without booting the VM.
     const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
 
     const problems = [
@@ -222,8 +225,8 @@ export function findingStatus(finding: Finding, now: number): FindingStatus {
 }
 
 /**
- * Returns the latest backup, update or restore test of a service if it failed or was abandoned. A missed backup does
- * not count as failed: it is retried, and reported only when the newest backup gets too old.
+ * Checks a service's latest backup, update and restore test, and returns the first that failed or was abandoned.
+ * Ignores backups that could not run and will be retried, for example because the host was offline.
  */
 export function failedStep(state: AutopilotState, {isGone, name}: ServiceSettings): ServiceStep | undefined {
   if (isGone) return undefined
@@ -250,7 +253,7 @@ function interruptedRestore(state: AutopilotState, name: string): string | undef
   return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
 
-/** Returns the problem message for a service whose backups exist only at copy destinations, as after a disaster. */
+/** Returns the message for a service that has no backups at the primary destination, but still has copies elsewhere. */
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
   const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
@@ -264,16 +267,16 @@ function stepProblem(step: ServiceStep | undefined): string | undefined {
 
 function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {
   if (!isGone) return backup ? state : 'off'
-  // For a deleted guest, old or missing backups are not a problem: no new ones can be made, and the user may have
-  // deleted them.
+  // The guest was deleted, so do not report its backups as overdue or missing. It cannot be backed up any more, and the
+  // user may have removed its backups on purpose.
   return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
 }
 
 function copyStatus(records: AutopilotState, {destination, name}: Target, status: TargetStatus): CopyStatus {
   const {ageSeconds, newest} = status
   const place = destination.name
-  // A backup copy that is dated in the future counts as `unknown` instead of `damaged`, because only its age is in
-  // doubt.
+  // If a backup copy is dated in the future, its age is unknown, but its data may be fine. Report it as `unknown`, not
+  // `damaged`.
   const unverified = newest !== undefined && ageSeconds === undefined ? 'unknown' : 'damaged'
   const state = status.state === 'unverified' ? unverified : status.state
   const last = records.lastStep(name, 'copy')
@@ -294,8 +297,8 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // A report of missing permissions applies to the guests that it names. If it names none, it concerns the whole
-  // cluster and applies to every service.
+  // For a permission problem, `subject` lists the affected guests. If it is empty, the problem is cluster-wide and
+  // affects every service.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.

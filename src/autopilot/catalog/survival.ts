@@ -1,7 +1,7 @@
 import {defined} from '../../domain/defined.js'
 import {isLost, type Location} from '../settings/location.js'
 
-/** The predicted outcome for one service if a location is lost. */
+/** Predicts whether a service or one of its backups would survive the loss of a machine or site. */
 export interface Survivor {
   readonly service: string
   /**
@@ -10,8 +10,8 @@ export interface Survivor {
    */
   readonly state: 'ok' | 'problem' | 'unknown'
   /**
-   * Whether the service itself survives the disaster. False if any part of it is lost, and absent if its location is
-   * unknown.
+   * Whether the live service would survive a disaster scenario, such as the loss of a node. False if any part of it
+   * would be lost. Absent if its location is unknown.
    */
   readonly isThere?: boolean
   /**
@@ -51,7 +51,7 @@ export interface Placement {
 
 /**
  * Predicts whether a service or one of its backups would survive a disaster.
- * @param lost everything that is lost together: machines, storages, destinations or `home`
+ * @param lost the names of the destroyed machines, storages or destinations; `home` means everything on-site
  * @param now ms since 1970
  */
 export function survivorOf(placement: Placement, lost: readonly string[], now: number): Survivor {
@@ -90,8 +90,8 @@ export function singlePointOfLoss(service: Location, backups: readonly Location[
 }
 
 /**
- * Combines several locations, such as a service's machine and storages, into one. The combined location is lost if any
- * one of them is lost.
+ * Merges the locations that a service depends on, such as its host and its NAS. A disaster that destroys any of them
+ * counts as destroying the merged location.
  */
 export function lostWithAny(locations: readonly Location[]): Location {
   return {

@@ -35,7 +35,7 @@ const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
 ])
 
 /**
- * Marks the failure of a restore test as unrelated to the backup. Failures caused by an unreachable host are left
+ * Marks a restore test failure as "could not test", as opposed to "bad backup". An unreachable-host failure is returned
  * unchanged, so that the test is retried.
  */
 export function notTestable(failed: Failure): Failure {
@@ -59,7 +59,10 @@ export interface TestHistory {
   readonly obstacle?: string
 }
 
-/** Reads the recorded restore tests of a service, including those of drills. Tests that are still running are ignored. */
+/**
+ * Reads a service's past restore tests, including those run during disaster recovery drills. Ignores tests that are
+ * still running.
+ */
 export function testHistory(state: AutopilotState, service: string): TestHistory {
   const previous = (before?: string): ServiceStep | undefined => {
     const test = state.lastStep(service, 'restore-test', before)

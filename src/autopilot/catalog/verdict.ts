@@ -83,8 +83,8 @@ export function assess({observations, receipt}: Replica): Assessment {
 
     if (observation.kind === 'listed') {
       const isRewritten = fingerprint !== undefined && fingerprint !== observation.fingerprint
-      // A deduplicating repository can heal: if a later backup stores the lost data again, the damage is no longer
-      // reported.
+      // A damaged backup can become intact again. Backups in a deduplicating repository share data, so a later backup
+      // may supply the missing pieces.
       const isRepaired = data.condition === 'damaged' && listedDamage !== undefined
       data = afterListing(data, receipt, observation, isRewritten || isRepaired || missing !== undefined)
       listedDamage = observation.damage
@@ -135,8 +135,8 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
   const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
   if (damage !== undefined) return damaged(damage, read, read.at)
-  // The Proxmox storage API reports a backup's size but no checksum. A correct size is not enough to mark a backup as
-  // intact after it has failed a checksum test.
+  // Some verifications compare only the size, because the Proxmox storage API has no checksums. Passing such a check
+  // must not clear damage that a checksum test found earlier.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
   const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
   if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}

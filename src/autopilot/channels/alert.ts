@@ -10,8 +10,8 @@ interface AlertText {
   /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
   readonly body: string
   /**
-   * The category of the problem that this alert is about. By default, it is determined by the alert's event. An alert
-   * about a resolved problem sets this to say which kind of problem has ended.
+   * The kind of problem that this alert is about. By default, it is derived from `event`. A "resolved" alert sets it
+   * explicitly, to say what was resolved.
    */
   readonly topic?: Topic
   /** A stable ID for a problem whose display name can change. By default, the name is the ID. */
@@ -26,7 +26,8 @@ export interface ProblemAlert extends AlertText {
   /** The alert's severity. By default, it is determined by the event. */
   readonly severity?: Severity
   /**
-   * A consequence of the problem, such as missed backups. It is repeated in reminders and in the recovery notification.
+   * A consequence of the problem, such as missed backups. The text also appears in reminders, and in the notification
+   * that the problem is resolved.
    */
   readonly impact?: string
   /**
@@ -73,10 +74,13 @@ export function stateAlert(body: string): ProblemAlert {
 const COMMAND = /\bhomelab [a-z]/
 
 interface SplitAdvice {
-  /** The sentences of the advice that contain no `homelab` command. */
+  /** The sentences that only explain the problem or its fix, without suggesting a `homelab` command. */
   readonly explanations: string[]
   readonly hasCommand: boolean
-  /** The first sentence with a `homelab` command. Absent unless that command is trusted. */
+  /**
+   * The command that the alert suggests. This is the first `homelab` command in the advice, provided that it is on the
+   * caller's `trusted` list.
+   */
   readonly step?: NextStep
 }
 

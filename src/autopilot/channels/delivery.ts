@@ -87,9 +87,8 @@ export class Delivery {
       // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
       if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
       else if (sent.isErr()) {
-        // A retry normally resends the same message with the same ID, so that receivers can drop duplicates. If the
-        // message was certainly not delivered, clear the ID instead. Its alerts can then be combined with newer ones in
-        // one message.
+        // If the message may have arrived, keep its ID for the retry, so that the receiver can drop the duplicate. If
+        // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
         const isNew = notifications.every(({message: earlier}) => earlier === undefined)
         if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
         const waiting = due.map((notification) => notification.id)

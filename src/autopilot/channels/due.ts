@@ -54,8 +54,8 @@ const STABLE_FRACTION = 1 / 4
  */
 const REMINDER_COOLDOWNS = 4
 /**
- * The maximum age, in ms, of a problem that is still reported even though it was resolved before its alert could be
- * delivered.
+ * A problem can be resolved before its alert is delivered. The user is still told about it if it began less than this
+ * many ms ago.
  */
 const LATE_REPORT_MS = 3 * DAY_MS
 /** A backup that keeps failing for the same reason is reported again after this time. */

@@ -27,8 +27,8 @@ const BUSY_MS = 15 * 60_000
  */
 const MAX_ROUNDS = 5
 /**
- * How long to keep postponing alerts about the side effects of an outage after it has ended, in ms. This gives missed
- * backups time to catch up.
+ * How long to wait after an outage ends before alerting about problems that it caused, in ms. For example, a missed
+ * backup may succeed in this time.
  */
 const CATCH_UP_MS = 30 * 60_000
 /**
@@ -198,8 +198,8 @@ export class Outbox {
   }
 
   /**
-   * Updates each channel's queued notification about a problem, so that no outdated alert is sent.
-   * @returns the channels that will get a recovery notification
+   * Brings the unsent notifications about a problem up to date with its current state.
+   * @returns the channels that will be told that the problem is resolved
    */
   private settle(subject: Subject): readonly Channel[] {
     const {settings, state, timing} = this.autopilot
@@ -243,9 +243,8 @@ export class Outbox {
   }
 
   /**
-   * Returns when the mute of a service or node expires, or undefined if it is not muted. A mute without an end time
-   * lasts until the service recovers, which might never happen. So it does not silence backup problems, such as a
-   * damaged backup.
+   * Returns until when alerts for a service or node are muted, or undefined if they are not. A mute without an end time
+   * does not apply to problems such as a damaged backup, because it could hide them forever.
    */
   private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
     const mutes = this.autopilot.state.messages.mutes()
@@ -300,7 +299,7 @@ export class Outbox {
   }
 }
 
-/** The name of a failing channel in alerts. This name is also the key of the problem in the state database. */
+/** Returns the name under which a notification channel's own failures are reported and stored. */
 const nameOf = ({name}: Channel): string => `channel ${name}`
 const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
@@ -319,8 +318,8 @@ function lastReceived(notification: StoredNotification | undefined): LastReceive
 }
 
 /**
- * Applies a notification channel's event filter (its `on` setting). A channel that subscribes to a problem also gets
- * its recovery.
+ * Filters a notification by the events that a channel subscribes to (its `on` setting). A channel that subscribes to a
+ * problem is also told when the problem is resolved.
  */
 function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived | undefined): DueMessage | undefined {
   if (due === undefined) return undefined

@@ -28,8 +28,8 @@ export const compose: CheckKind = {
 
 function problemsOf({containers, project}: Application): ContainerProblem[] {
   const own = containers.filter(({service}) => service !== undefined)
-  // Containers without a Compose service are started and stopped by another container. It is normal for them to be
-  // stopped, so check them only if they are running or restarting.
+  // Some applications start and stop extra containers themselves, outside of Compose. It is normal for those to be
+  // stopped, so check only the running or restarting ones.
   const siblings = containers.filter(
     ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
   )

@@ -59,7 +59,9 @@ export interface CheckKind {
   readonly description: string
   /** Aliases for the check's `type` in the config file. */
   readonly otherTypes?: readonly string[]
-  /** The settings of the check type. Absent for built-in checks, which users cannot list in the config file. */
+  /**
+   * The config keys that this type of health check accepts. Absent for internal checks, which users cannot configure.
+   */
   readonly settings?: CheckSettings
   /**
    * Converts a health check's settings from the config file to their internal form. The result can set `type` to run a
@@ -74,8 +76,8 @@ export interface CheckKind {
    */
   hostOf?(check: HealthCheck): string
   /**
-   * Returns the server that a health check queries instead of contacting the service itself, such as a DNS server or a
-   * hypervisor. Every network check must implement either this method or `hostOf`.
+   * Some health checks ask another server about the service, such as a DNS server or a hypervisor. Returns that server.
+   * Every network check must implement this method or `hostOf`.
    */
   serverOf?(check: HealthCheck): string
   /**

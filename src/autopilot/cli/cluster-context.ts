@@ -11,9 +11,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 
 /**
- * Returns the connection settings for the cluster that a config file names. If the file sets `hypervisor.host`, the
- * certificate and any missing login come from a saved context (connection profile) for that server. Fails with
- * `config-invalid` if there is no such context, and passes on errors from loading the context or password.
+ * Returns the connection settings for a config file's cluster. With `hypervisor.host`, the trusted certificate and
+ * default credentials come from an earlier `homelab auth login` to that host. Fails with `config-invalid` if there was
+ * none. Also fails if the saved connection or password cannot be loaded.
  * @param typed the value of `--context`
  */
 export async function clusterContext(
@@ -83,23 +83,23 @@ export async function currentContext(
   )
 }
 
-/** Describes a config file that refers to a different cluster than the one the user probably means. */
+/** Describes a likely mistake: the config file is for one cluster, but the user seems to be working with another. */
 export interface ClusterMismatch {
   /** The config file's cluster, as named in messages, e.g. `context "lab"`. */
   readonly configured: string
-  /** The name of the cluster that the user probably meant to use, for display in messages. */
+  /** Display name of the cluster that the user probably expects, as opposed to the one in the config file. */
   readonly other: string
   /**
-   * The value to suggest for `--context`, to select the cluster that the user probably meant. Absent if that cluster is
-   * already the current context.
+   * The saved connection to the user's real cluster, to suggest as `--context`. Set only if both the config file and
+   * the current context point to the simulator.
    */
   readonly context?: string
 }
 
 /**
- * Detects whether the config file uses a different cluster than the user's current context (saved connection). Returns
- * undefined if the two share an API endpoint, or if either is not configured. It is also a mismatch if the config file
- * uses the simulator although the user has logged in to a real cluster.
+ * Detects a config file that probably points to the wrong cluster. There are two cases:
+ * - The file shares no API endpoint with the user's current context (saved connection).
+ * - The file uses the simulator, although the user has logged in to a real cluster.
  * @param typed the value of `--context`
  */
 export async function clusterMismatch(
@@ -120,8 +120,8 @@ export async function clusterMismatch(
   const {endpoints, name} = current.value
   const isTrial = typed === undefined && isSimulator(environment, current.value)
   if (isOther(current.value)) {
-    // The current context is the simulator, but the config file uses a real cluster. Do not report this mismatch,
-    // because the user is probably just trying something out.
+    // The CLI is connected to the simulator, but the config file names a real cluster. The user is probably just
+    // experimenting, so do not report the mismatch.
     if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
       return undefined
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context

@@ -80,7 +80,10 @@ export interface RunTexts<T> {
   readonly isLong?: true
 }
 
-/** Output that replaces the per-service result list, e.g. the report of a drill. */
+/**
+ * Custom command output, such as a recovery drill's report. It is printed instead of the usual list of results per
+ * service.
+ */
 export interface RunReport {
   readonly value: object
   readonly text: string
@@ -202,8 +205,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * Adds `--file` and `--local` to the commands suggested in a text. Does nothing before the config file is loaded,
-   * because the flags may not be parsed yet.
+   * Repeats the user's `--file` and `--local` flags in the commands that a hint suggests. Until the config file is
+   * loaded, the flags may still be unparsed, so the hint is returned unchanged.
    */
   #withFile(text: string): string {
     if (this.#alone === undefined) return text
@@ -303,8 +306,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
-    // A simulator is sometimes recognized only after connecting to it, for example if it starts after this command or
-    // is behind a forwarded port.
+    // Remember the latest cluster connection, because it may turn out to lead to the simulator. That is not always
+    // known in advance, for example if the simulator is behind a forwarded port.
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
@@ -368,13 +371,14 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * True if the hosts in the config file must be simulated. A config file without a cluster always uses real hosts,
-   * even if the CLI is currently connected to a simulator.
+   * True if this config file runs against the simulator instead of real hosts. For a file that uses no Proxmox cluster,
+   * that requires an explicit `--context`.
    */
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
     if (!monitoring.cluster && typed === undefined && !services.some((service) => isInCluster(service))) return false
-    // Omit the password: it is not needed to detect a simulator, and reading it may run a command.
+    // Leave out the password, because reading it may run a command. It is not needed to tell a simulated cluster from a
+    // real one.
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
     const found = await clusterContext(this.environment, cluster, typed)
     return isSimulated(found.unwrapOr(undefined), this.environment, file)
@@ -385,8 +389,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
     if (file === settings.file) return autopilot
-    // Do not automatically load the run's config file if it is in a project folder. It might have changed since the
-    // user approved it, so the user must pass it with `--file`.
+    // Never switch to a project's `homelab-autopilot.yaml` automatically, because someone may have edited it since the
+    // run started. The user must choose it with `--file`.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
         failure('refused', `run ${run} was started with the config file ${file}, not with ${settings.file}`, {
@@ -448,8 +452,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // The given name might be service A's name and also the name of service B's guest. Choose A if it has no separate
-      // guest name, because the user then has no other way to select it.
+      // Users can select a service by its own name or by its guest's name, so one name can match two services. Prefer
+      // the service that has only this name, because it cannot be selected any other way.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -519,8 +523,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // After the backups, a separate run copies them to other destinations. If the backup run has ended, it was the copy
-    // run that was interrupted, so suggest `resume` without the backup run's ID.
+    // Omit the run ID from the `resume` hint if this run has already ended. The interruption then hit the follow-up
+    // run, which copies the backups and has a different ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     const resumeCommand = isOver ? 'homelab autopilot resume' : `homelab autopilot resume ${run}`
     if (isStopped && !autopilot.state.isTemporary) this.note(`to continue: ${resumeCommand}${this.fileWords}`)

@@ -37,8 +37,8 @@ export interface Unit {
  * @param root the installation folder of the package
  */
 export function ownProgram(root: string): readonly string[] {
-  // The standalone binary needs no script argument. It can be recognized by its installation folder, which is in Bun's
-  // virtual filesystem.
+  // The standalone binary runs by itself, whereas Node.js needs the path of `run.js`. In the binary, `root` is in Bun's
+  // virtual filesystem, `/$bunfs/`.
   return root.startsWith('/$bunfs/') ? [process.execPath] : [process.execPath, `${root}/bin/run.js`]
 }
 

@@ -126,10 +126,7 @@ export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, u
   return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
 }
 
-/**
- * Lists the updates that are still too new to install. Each line has the updates that become old enough at the same
- * time.
- */
+/** Lists the updates that are still too new to install, grouped into lines such as `waiting until TIME: UPDATES`. */
 function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
   const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>
     waitingUntil === undefined ? `waiting (${reason})` : `waiting until ${asTime(waitingUntil)}`

@@ -43,14 +43,17 @@ export class SettingsWatch {
     autopilot.fileProblem = ''
   }
 
-  /** True if the config file was edited or approved since it was last read. Sends no requests to the cluster. */
+  /**
+   * True if, since the last read, the user has edited the config file or approved a new version for the daemon to use.
+   * Sends no requests to the cluster.
+   */
   hasChanged(): boolean {
     return this.versions().some((version, index) => version !== this.seen[index])
   }
 
   /**
-   * Returns the autopilot with new settings if they have changed. An unusable config file triggers an alert, and the
-   * old settings stay in use.
+   * Reloads the config file, and returns a new `Autopilot` if the settings have changed. If the file is unusable, sends
+   * an alert and keeps the old settings.
    */
   async next(): Promise<Autopilot | undefined> {
     const {file} = this.autopilot.settings

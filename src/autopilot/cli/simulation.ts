@@ -13,10 +13,10 @@ import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 
 /**
- * True if a context (saved cluster connection) points to a simulator. SSH and health checks must then be simulated too.
- * Does not log in, because the autopilot must work while its cluster is down.
- * @param context undefined if there is none, for example after `simulator stop`
- * @param file the config file. The result is saved per config file, and reused while the simulator is stopped.
+ * True if the cluster is a simulator, in which case SSH and health checks must be simulated too. Does not log in, so it
+ * works while the cluster is down.
+ * @param context the saved cluster connection; undefined if there is none, as after `simulator stop`
+ * @param file the config file for which to remember the answer, in case the simulator is stopped later
  */
 export async function isSimulated(
   context: ContextSettings | undefined,

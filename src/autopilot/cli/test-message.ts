@@ -6,7 +6,7 @@ import type {Channel} from '../settings/settings.js'
 
 /** Sends a test alert to a notification channel. Fails with the channel's delivery failure. */
 export async function sendTestMessage(channel: Channel, programs: Programs): Promise<Result<void, Failure>> {
-  // The test uses normal priority, because a low-priority message would arrive without a sound.
+  // Send the test message as a `warning`, because an `info` message would arrive on the user's phone without a sound.
   const text = 'This is a test message from homelab.'
   const sent = await channel.send(
     {id: randomUUID(), title: 'Test message', text, severity: 'warning', problem: false, notifications: []},

@@ -12,7 +12,7 @@ export class Heartbeat {
 
   /**
    * Creates the sender of heartbeats to an external monitor.
-   * @param batches the number of batches into which a round of health checks is split
+   * @param batches how many batches of health checks must finish before each heartbeat
    */
   constructor(
     private readonly autopilot: Autopilot,

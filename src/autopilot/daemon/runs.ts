@@ -166,8 +166,8 @@ export class DaemonRuns {
   }
 
   /**
-   * Records a restore that a user has requested. Fails with `locked` if the service is busy or a deployment blocks new
-   * jobs.
+   * Records a restore that a user has requested. Fails with `locked` if the service is busy, or while `autopilot
+   * deploy` blocks new jobs.
    */
   restore(service: ServiceSettings, order: RestoreJob): Result<RequestedWork, Failure> {
     const {restore} = this.runs()
@@ -218,7 +218,7 @@ export class DaemonRuns {
     if (this.checkNotPaused().isErr()) return []
     return state.transaction(() => {
       const now = timing.now()
-      // Include the config file in the job's key, because daemons with different config files may have used this state
+      // Track a job's last run separately for each config file, because several config files can share one state
       // database.
       const job = `${name} of ${settings.file}`
       const last = state.lastTime(job)
@@ -348,10 +348,10 @@ function summary(results: RunResult<object>['results']): string {
 }
 
 /**
- * True if a run should be resumed, because its process was killed or some of its steps could not run yet. False if the
- * user stopped the run.
- * @param isRestore true for an in-place restore. A step with an unknown outcome then counts as unfinished, because the
- * service might be only half restored.
+ * True if a run has unfinished steps and should be resumed, for example after a crash. False if the user stopped the
+ * run.
+ * @param isRestore true for an in-place restore, which is also resumed if a step's outcome is unknown. The service
+ * might be only half restored.
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
   const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')

@@ -2,11 +2,14 @@ import type {Autopilot} from '../autopilot.js'
 import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 
-/** Reconnects the daemon to its state database after a fallback to memory, and sends one alert per database outage. */
+/**
+ * Handles outages of the state database, during which the daemon keeps its state in memory. Tries to reconnect, and
+ * sends one alert per outage.
+ */
 export class StateOutage {
   #isNoticed = false
   #noticedAt = Number.NEGATIVE_INFINITY
-  /** The cause of a database outage whose alert has not been sent yet. */
+  /** Why the state database became unusable. Set until the alert about it is sent. */
   #unreported: string | undefined
 
   /**
@@ -25,8 +28,7 @@ export class StateOutage {
   async check(): Promise<void> {
     const {settings, state, timing} = this.autopilot
     if (state.isTemporary) {
-      // On a nearly full disk, the database fails repeatedly. Count all failures within the alert cooldown as one
-      // outage.
+      // On a nearly full disk, the database keeps failing and recovering. Send at most one alert per cooldown period.
       if (!this.#isNoticed && Math.abs(timing.now() - this.#noticedAt) >= settings.cooldownMs) {
         this.#isNoticed = true
         this.#noticedAt = timing.now()

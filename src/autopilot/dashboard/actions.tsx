@@ -101,8 +101,8 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
 const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
 
 /**
- * Hashes the preview of an action together with the settings of its service. The hash is an HMAC, because the settings
- * can contain secrets.
+ * Hashes an action's preview and the service's settings, to detect whether they change before the user confirms. Uses
+ * an HMAC, because the settings can contain secrets.
  */
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {
   // When hashing an action's preview, ignore numbers in its warnings, such as a node's free memory. They change

@@ -25,8 +25,8 @@ import type {Site} from './site.js'
 const ICON =
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><rect width="16" height="16" rx="4" fill="#1f6f5c"/><path d="M4 12V7l4-3.5L12 7v5z" fill="#fff"/></svg>'
 /**
- * How long a dashboard request waits for the scan of the backup destinations. Pages wait less than API requests,
- * because a page can be shown with old data and refresh itself when the scan changes a status.
+ * How long a dashboard request waits for the backup destinations to be scanned. Pages wait only briefly, because they
+ * can show old data first and refresh themselves later.
  */
 const SCAN_WAIT_MS = {page: 200, api: 2000}
 const NOT_FOUND = failure('not-found', 'this page does not exist')

@@ -128,8 +128,8 @@ function captureWithEngineTools(
 }
 
 /**
- * Falls back to a plain file backup for a database server that does not accept a login. This alone is not reported as a
- * problem if the path of its files is known: the server may simply be stopped, which makes them safe to read.
+ * Backs up a database's files instead of a dump, because logging in to its server failed. The server may just be
+ * stopped, which makes the files safe to copy. Reports a problem only if their path is unknown.
  */
 function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
@@ -142,8 +142,8 @@ function dumpProblem({hint, message}: Failure): NonNullable<Outcome['problem']> 
 function needsInterruption({database: {engine, path}, method, obstacle}: Outcome, {isIdle}: Activity): boolean {
   if (method !== 'files' || path === undefined) return false
   if (engine === 'sqlite') return obstacle !== undefined
-  // An unknown database engine always needs to be paused or stopped, even if it looks idle. It may write through a
-  // memory map, which does not update file timestamps.
+  // Always pause or stop a database of an unknown type, even if its files look unchanged. It may write through mmap,
+  // which does not update file timestamps.
   return engine === 'other' || !isIdle
 }
 

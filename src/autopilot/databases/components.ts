@@ -11,10 +11,10 @@ import type {Outcome} from './outcome.js'
 const MAX_SQLITE_COMPONENTS = 20
 
 /**
- * Describes each database as a component of the backup. A database server is listed separately from its directory, so
- * that a lost database is noticed even if the directory still exists.
- * @param isRequired true for an SQLite database that the user has configured. An auto-detected one is allowed to
- * disappear, like any ordinary file.
+ * Returns an entry for each database, for the list of what a backup contains. A database server gets its own entry, so
+ * that its loss is noticed even if its directory still exists.
+ * @param isRequired true for an SQLite database that the user has configured. An auto-detected one may disappear, like
+ * any ordinary file.
  */
 export function databaseComponents(
   outcomes: readonly Outcome[],

@@ -49,10 +49,7 @@ export interface Writer {
   readonly isPaused: boolean
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean
-  /**
-   * The path at which the container sees the host's folder. Absent if the container mounts only a subfolder or a single
-   * file of it.
-   */
+  /** Where the requested host folder appears inside the container. Absent if only part of that folder is mounted. */
   readonly path?: string
   /** The mounted directory or file on the host. */
   readonly source: string
@@ -117,8 +114,8 @@ export function containerShell(host: Shell, id: string, user: string, dataPath: 
 
 export interface TemporaryContainer {
   /**
-   * A stable key for the temporary container. Starting a container removes any older one with the same key, which
-   * cleans up after a killed run.
+   * Identifies the temporary container across runs. If a killed run left a container with this key behind, it is
+   * removed before the new one starts.
    */
   readonly key: string
   readonly image: string

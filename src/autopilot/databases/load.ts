@@ -76,8 +76,8 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
-    // Load the dump into a new subdirectory, and move the result up afterwards. Database servers need an empty data
-    // directory, but the real one has entries such as `lost+found`.
+    // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
+    // into a new subdirectory, and then move the files up.
     const inner = `${directory}/${SUBDIRECTORY}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
     const summary = yield* loadIntoEmpty(load, inner, directory, host)

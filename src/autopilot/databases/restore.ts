@@ -58,9 +58,8 @@ export interface DatabaseTargets {
 }
 
 /**
- * Checks that a backup's database dumps can be loaded on a host, before anything is changed. Returns a function that
- * loads them. That function requires the data directories to be missing or empty, and fails with `check-failed` if a
- * dump is damaged.
+ * Checks that a backup's database dumps can be loaded on a host, and changes nothing. Returns a function that loads
+ * them into empty or new data directories. Loading fails with `check-failed` if a dump is damaged.
  */
 export function prepareDatabases(
   metadata: Metadata,

@@ -37,10 +37,10 @@ export interface MarkedFolder {
 type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
 
 /**
- * Checks that a backup folder responds and is on a known disk. A disk is known if it was used before, or if the user
- * approved it by running `backup adopt`. Fails with `unreachable` if the folder does not respond. Fails with `refused`
- * (reason `folder-away`) if the disk is unknown or missing. `isUnreachableFailure` is true for both failures.
- * @param create create the folder and its ID marker file on first use; ignored in a read-only run
+ * Checks that a backup folder is on the right disk: one used before, or approved with `backup adopt`. Fails with
+ * `refused` (reason `folder-away`) if it is not, and with `unreachable` if the folder does not respond.
+ * `isUnreachableFailure` matches both.
+ * @param create on first use, create the folder and the file that identifies its disk; ignored in a read-only run
  */
 export function openMarkedFolder(
   root: string,
@@ -85,9 +85,9 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 }
 
 /**
- * Blocks backups to a folder after a disaster recovery, because its disk might not be mounted yet and they would fill
- * the system disk. The user unblocks it by running `backup adopt`. A folder that contains its ID marker file is on a
- * mounted disk, so it is not blocked. Returns true if the folder is blocked.
+ * Blocks backups to a folder until the user runs `backup adopt`. After a disaster recovery, the backup disk might not
+ * be mounted yet, and backups would fill the system disk. Returns false without blocking if the folder has its ID file,
+ * which shows that the disk is mounted.
  */
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})

@@ -186,9 +186,9 @@ export class SharedFolder {
   }
 
   /**
-   * Reopens a partly written file to resume writing. The caller must check its contents with `chunksOf`.
-   * @returns undefined if the file is missing or empty. Also undefined if someone else may have created it: it has a
-   * second hard link, or its owner or mode differs from that of a new file.
+   * Reopens a partly written file to resume writing. The caller must verify the existing contents with `chunksOf`.
+   * @returns undefined if the file is missing or empty, or if another user may have planted it (unexpected owner or
+   * mode, or a second hard link)
    */
   async reopenFile(name: string): Promise<FileHandle | undefined> {
     if (this.stat(name)?.isFile() !== true) return undefined

@@ -56,8 +56,8 @@ const summarySchema = z.object({
  */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // A backup's summary lists the problems found in it. Skip only entries of an unknown kind, which a newer homelab
-  // version might have written. The remaining entries are needed, because they protect earlier backups from deletion.
+  // Parse the backup's recorded problems one by one, because a newer homelab version may have added unknown kinds.
+  // Dropping the whole list would be unsafe: its entries name older backups that must not be deleted.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

@@ -8,7 +8,7 @@ import {testLimitation, RestoreTests, type RestoreTestResult} from '../restore-t
 import {Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
 
 export interface DrillOptions extends RunOptions {
-  /** Asks the user to carry out a manual drill step. */
+  /** Asks the user to carry out a manual step of a disaster recovery drill, such as plugging in a disk. */
   promptManualStep(task: string): Promise<Result<ManualStep, Failure>>
 }
 

@@ -49,8 +49,8 @@ export function measureRatios({programs, settings}: Autopilot, survey: Survey): 
 }
 
 /**
- * Returns the fraction of a sample that restic would store. Uses an empty repository, so that existing data does not
- * skew the result.
+ * Measures how well restic compresses some sample files, as stored size divided by original size. Uses an empty
+ * repository, so that existing data does not skew the result.
  */
 function dryRun(sample: Sample, programs: Programs): Async<number | undefined> {
   const repository = path.join(os.tmpdir(), `homelab-estimate-${randomUUID()}`)

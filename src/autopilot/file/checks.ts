@@ -225,8 +225,8 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
 }
 
 /**
- * Checks that a notification channel has its required settings. The schema cannot require a secret, because any of
- * several keys can supply it.
+ * Checks that a notification channel has its required settings. The schema cannot check this for secrets, because they
+ * have alternative keys, such as `token` and `token_command`.
  */
 function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
   const {format = channel['type'], type} = channel
@@ -240,8 +240,8 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
         : [{path: [...at, name], message: 'is missing', remedy: `add ${name}, or ${name}_command`}]
     }
 
-    // A notification channel in the legacy syntax (`type: webhook` with a `format`) is not validated by the schema of
-    // its real type. So check its required settings here.
+    // Older config files define channels as `type: webhook` plus a `format`. The webhook schema does not know which
+    // settings each format requires, so check them here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
       : [{path: [...at, name], message: 'is missing', remedy: `add the ${name} setting to the notification channel`}]
@@ -293,8 +293,8 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
         },
       ]
     }),
-    // Do not check plugin options for conflicting secrets, because a key such as `password` may mean something else to
-    // a plugin.
+    // Skip a plugin's `options`. The plugin defines what these keys mean, so the rule that a secret has only one source
+    // does not apply to them.
     ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),
   ]
 }

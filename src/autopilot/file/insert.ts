@@ -80,8 +80,8 @@ function valueAt(root: unknown, path: Path): unknown {
 }
 
 /**
- * Returns a copy of the parsed config with the new setting added. A value that is shared through a YAML anchor changes
- * in one place only.
+ * Returns a copy of the parsed config with a value added at the given path. Other keys are unaffected, even if they
+ * share the same object through a YAML anchor.
  */
 function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
   if (key === undefined) return Array.isArray(root) ? root.concat(value) : value
@@ -90,8 +90,8 @@ function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown
 }
 
 /**
- * Returns the path of the YAML section that should hold a top-level config key: either the root or `global`. The path
- * starts with the index of the YAML document.
+ * Returns where to write a config key: `[0, 'global']` if it is already in the `global` section, otherwise `[0]`, the
+ * root of the first YAML document.
  */
 function sectionPath(documents: readonly unknown[], key: string): Path {
   return valueAt(documents, [0, 'global', key]) === undefined ? [0] : [0, 'global']

@@ -41,7 +41,7 @@ export interface AutopilotOptions {
   readonly signal: AbortSignal
   /** Text to validate instead of the contents of the config file. */
   readonly text?: string
-  /** Texts to validate instead of the contents of files in `services.d`, by path. */
+  /** Replacement contents for files in `services.d`, by path. They are validated instead of the files on disk. */
   readonly serviceTexts?: ReadonlyMap<string, string>
   /** The cluster's guests, which are needed if the config file has `guests: all`. Absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
@@ -85,10 +85,10 @@ export function existingText(file: string): string | undefined {
 }
 
 /**
- * Loads the config file and the files in `services.d` next to it. If the user has approved a version of these files,
- * that version is read, even if they have changed since.
- * Fails with `not-found` if there is no approved or default config file. Fails with `config-invalid`, listing all
- * problems, if a file is unreadable or invalid. Also fails if the approved version cannot be located.
+ * Loads the config file and the files in `services.d` next to it. If the user has approved them with `homelab config
+ * trust`, loads the approved copy and ignores later edits. Fails if that copy cannot be found.
+ * Fails with `not-found` if there is no config file to use, and with `config-invalid`, listing all problems, if a file
+ * is unreadable or invalid.
  */
 export function loadAutopilot(
   environment: AppEnvironment,

@@ -23,8 +23,8 @@ interface RawPlugin {
 }
 
 /**
- * Returns the plugin that is configured in a section of the config file.
- * @param own the service's own plugin, used as the default if the section does not name a plugin
+ * Returns the plugin that a section of the config file names.
+ * @param own the plugin that manages the service. It is used if the section names none.
  */
 export function pluginOf(
   {options, plugin, timeout = ''}: RawPlugin,

@@ -472,7 +472,7 @@ function channelOf(
   reading: ConfigContext,
 ): Channel {
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
-  // A channel that receives backup failures must also receive alerts about suspected data loss.
+  // Subscribing to failed backups also subscribes the channel to backup warnings, such as suspected data loss.
   if (on.has('backup_failed')) on.add('backup_notice')
   const kind = CHANNELS.find((candidate) => candidate.type === type)!
   const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {

@@ -19,18 +19,18 @@ export class AllGuests {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Returns the guests of the cluster. If the cluster is unreachable, returns the last known guests, or the connection
-   * failure if none are known.
-   * @param isQuick saves one request per guest that has no backups, by not reading its identity (UUID or MAC
-   * addresses). Never set this before a backup: without its identity, a renamed guest looks like a new one.
+   * Returns the cluster's guests. If the cluster is unreachable, returns the last known list, or fails if that is
+   * empty.
+   * @param isQuick skip the request for the UUID or MAC addresses of guests that have no backups yet. Never set this
+   * before a backup, because these IDs are needed to recognize the guest after a rename.
    */
   async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
     const before = state.guests(settings.file)
     const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before, isQuick)
     if (read.isErr() && before.length === 0) return err(read.error)
-    // Even if the cluster is unreachable, check the known guests' names against the config file, which may have
-    // changed.
+    // If the cluster is unreachable, use the stored list of guests. Match them to services again, because the config
+    // file may have changed.
     const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
     const guests = next.filter((guest) => !guest.isGone || this.isStored(guest))
     if (!isDeepStrictEqual(guests, before)) state.setGuests(settings.file, guests)
@@ -78,7 +78,7 @@ export class AllGuests {
     return completed
   }
 
-  /** Reads the identity (UUID or MAC addresses) of each guest that is new, renamed or unnamed. */
+  /** Reads the UUID or MAC addresses of new, renamed and unnamed guests, to tell whether they have been seen before. */
   private async identified(
     pve: Pve,
     guests: readonly Guest[],

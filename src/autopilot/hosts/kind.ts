@@ -21,8 +21,8 @@ export interface FoundService extends Found {
    */
   readonly declaration?: Declaration
   /**
-   * True if a service in the config file is the one that was discovered. By default, their hosts and identifying
-   * settings are compared.
+   * Tests whether a service in the config file is the same as this auto-detected one. The default test compares their
+   * hosts and identifying settings.
    */
   readonly matches?: (service: ServiceSettings) => boolean
 }

@@ -148,8 +148,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // If this run was killed and resumed, it might already have stored its backup. Reuse that backup if its metadata
-      // lists its components, which shows that the backup is complete.
+      // A resumed run may have finished its backup just before it was killed. If so, reuse that backup. Only a finished
+      // backup has the `components` field.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)

@@ -38,8 +38,8 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 }
 
 /**
- * True if the newest usable backup at a destination is verified and was recently seen there. A disk that is
- * deliberately disconnected may go unseen for longer.
+ * True if the newest usable backup at a destination is verified, and a recent scan confirmed that it still exists. An
+ * older scan is accepted for a disk that is meant to be unplugged at times.
  */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
@@ -60,9 +60,9 @@ export function listBackups(autopilot: Autopilot, target: Target, options: ScanO
 }
 
 /**
- * Returns the requested backup, or the newest usable one, from the closest destination that has it. More distant
- * destinations are contacted only if they may have a newer or more trustworthy backup. Fails with `not-found`, or with
- * the failure of the first destination.
+ * Returns the requested backup, by default the newest usable one. Searches the primary destination first, and the
+ * others only if they may have a newer or more trustworthy backup. Fails with `not-found`, or with the failure of the
+ * first destination searched.
  * @param choice set `from` to search only the destination with that name
  */
 export function chooseBackup(
@@ -195,8 +195,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // No backups are known at this copy destination, for example on a new machine. Contact it only if the best backup so
-  // far is itself a copy, or if the primary destination has a record of a newer one.
+  // No backups are on record for this destination, for example on a new machine. It is worth contacting only if the
+  // primary destination could not supply its newest backup.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

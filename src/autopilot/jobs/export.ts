@@ -31,11 +31,11 @@ const DAILY_MS = 22 * 3_600_000
  * the bundle, so it catches up only in the next nightly run.
  */
 const GRACE_MS = 26 * 3_600_000
-/** Name of the metadata entry that stores a recovery bundle's checksum, in its `identity` field. */
+/** The name under which a recovery bundle's checksum is stored in the bundle's metadata. */
 const CONTENTS = 'recovery bundle'
 /**
- * Name of the metadata entry in which a recovery bundle lists the configured backup copies. The list is in the
- * `identity` field, separated by spaces.
+ * Name of a metadata entry of the recovery bundle. Its `identity` field says which services are copied where, as a
+ * space-separated list of `service@destination`.
  */
 const COPIES = 'copies'
 
@@ -51,9 +51,8 @@ interface StoredBundle {
 }
 
 /**
- * Updates the recovery bundle at the primary destination and at all destinations without their own schedule. This is
- * not recorded as a resumable run, because it is cheap to repeat. If the primary destination fails, the others are
- * still tried before that failure is returned.
+ * Updates the recovery bundle (the backup of the configuration) at each destination. Skips copy destinations that have
+ * their own schedule. A failure at the primary destination is returned only after the others have been tried.
  * @param isForced stores a new bundle at every destination, even if nothing has changed
  */
 export function storeExport(autopilot: Autopilot, service: ServiceSettings, isForced = false): Async<ServiceResult> {
@@ -93,11 +92,10 @@ export function storeExport(autopilot: Autopilot, service: ServiceSettings, isFo
 }
 
 /**
- * Stores a recovery bundle before the very first backups start. Those backups can take days, and `recover` needs a
- * bundle to find the ones that have finished.
- *
- * Does nothing if a Proxmox cluster is configured, because the bundle then has to describe the guests' backups. Errors
- * are ignored, because `storeExport` tries again after the backups.
+ * Stores a recovery bundle (the backup of the configuration) before the very first backups, which can take days.
+ * Without a bundle, `recover` could not find the backups that have already finished.
+ * Skipped for a Proxmox cluster, whose bundle describes the guests' backups and so must come after them. Errors are
+ * ignored, because `storeExport` tries again later.
  */
 export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const {catalog, settings, timing} = autopilot
@@ -130,12 +128,10 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle, unless the destination already has an intact, identical one. If a Proxmox cluster is
- * configured, a new bundle is stored at least once a day. Bundles are not checked for data loss, because deleting a
- * cluster resource is normal.
- *
- * Fails with `not-supported` if the installation stores no bundles, with `refused` if `checkNoLostGuests` fails, or
- * with the failure of the source or the destination.
+ * Stores a recovery bundle, unless the destination already has an intact, identical one. With a Proxmox cluster, stores
+ * one at least daily. A bundle that shrinks causes no data loss alert, because deleting cluster resources is normal.
+ * Fails with `not-supported` if this installation stores no bundles, and with `refused` if guests have vanished from
+ * the cluster (`checkNoLostGuests`). Passes on failures to create or store the bundle.
  */
 export function ensureBundle(
   autopilot: Autopilot,
@@ -241,8 +237,8 @@ export function bundleNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Returns a warning for each destination whose recovery bundle is no longer being updated. Updates stop when the bundle
- * lists guests that are missing from the cluster, so that the information needed to recover them is kept.
+ * Returns a warning for each destination whose recovery bundle (the backup of the configuration) is frozen. A bundle is
+ * frozen when guests disappear from the cluster, because a new one would lack the information needed to recover them.
  */
 export function keptBundleNotes({settings, state}: Autopilot): string[] {
   return bundleTargets(settings)
@@ -286,15 +282,14 @@ export function exportNotes(autopilot: Autopilot): string[] {
 }
 
 /**
- * Reports a failed export of the cluster's configuration, but only if the last successful export is too old. An earlier
- * report would duplicate the monitoring and backup alerts that a cluster outage causes.
+ * Reports a failed export of the cluster's configuration, once the last successful export is too old. Reporting every
+ * failure would only add noise during a cluster outage, which has its own alerts.
  */
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // Do not report an export that was refused because backed-up guests are missing from the cluster. That case has its
-  // own warning. The alert below would suggest a new export, which would replace the recovery bundle that still lists
-  // those guests.
+  // If guests have vanished from the cluster, its configuration is deliberately not exported, and a separate warning
+  // says so. Do not suggest a manual export: it would replace the last one that still lists those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

@@ -24,10 +24,7 @@ import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
 /** The kinds of problems that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
-/**
- * Records new and resolved backup problems. Sends an alert for each new problem or notice, and another when a problem
- * is resolved.
- */
+/** Saves the current backup problems, and queues alerts for those that are new or resolved. */
 export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
   const {catalog, state} = autopilot
   state.transaction(() => {
@@ -62,9 +59,8 @@ export function scopeOf({destination, service}: Target, kinds: readonly FindingK
 }
 
 /**
- * Updates the reported problems of a service at one destination: damaged, deleted or outdated backups. Call it after
- * recording a check result. Outdated backups are not reported while a job for the service is running, because it may be
- * making a new one.
+ * Updates the alerts about a service's damaged, deleted or overdue backups at one destination. Call it after recording
+ * a check result. A new "overdue" alert waits while the service has a running job, which may be making the backup.
  */
 export function reviewTarget(autopilot: Autopilot, target: Target): void {
   review(autopilot, target, () => !autopilot.state.isRunning(target.name))
@@ -92,8 +88,8 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
 }
 
 /**
- * Reports outdated backups, and reports destinations that share a disk. Also checks whether backups that were kept
- * because of a data loss have expired.
+ * Reports overdue backups, and destinations that share a disk. Also checks the backups that are protected from pruning
+ * after a data loss, and ends that protection when it expires.
  */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
@@ -213,8 +209,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
-    // Do not report an outdated copy if there is no newer backup to copy. In that case, the backup itself is reported
-    // as too old.
+    // If the newest backup has already been copied, copying is not at fault. The primary destination gets its own alert
+    // about the overdue backup.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
     if (original === undefined || original.run === newest?.run) return []
   }
@@ -242,9 +238,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the backup destinations that have the same device number, and so might share a disk. Skips those that already
- * have a shared-disk warning. The numbers come from earlier scans, and a removed disk's number can be reused, so the
- * caller must rescan before reporting a shared disk.
+ * Returns the backup destinations that seem to share a disk and have not been reported for it yet. This compares device
+ * numbers from earlier scans. Linux reuses the numbers of removed disks, so scan again before warning the user.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
@@ -299,7 +294,8 @@ function expireHolds(autopilot: Autopilot): void {
   const now = timing.now()
   for (const finding of catalog.openFindings()) {
     const expiry = holdExpiry(finding, now)
-    // Skip services that are no longer backed up. Their backups are never pruned, so no expiry reminder is needed.
+    // If a service is no longer backed up, its old backups are never pruned. So do not warn that they will be deleted
+    // soon.
     const isPruned = settings.services.some(({backup, name}) => backup && name === finding.service)
     if (expiry === undefined || !isPruned) continue
     if (expiry <= now) acknowledge(autopilot, finding)

@@ -46,8 +46,8 @@ export interface DestinationForecast {
    */
   readonly space?: {readonly folder: string; readonly availableBytes: number; readonly missingBytes?: number}
   /**
-   * The monthly download traffic for verifying backups, in bytes: now, and once the number of backups reaches the
-   * retention limit. Set only for a remote repository.
+   * Bytes downloaded per month to verify a remote repository. `nowBytes` is the current amount, and `fullBytes` the
+   * amount once the number of backups stops growing.
    */
   readonly download?: {readonly nowBytes?: number; readonly fullBytes?: number}
 }
@@ -87,8 +87,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Plain archives do not record how much data changed between backups, so take that number from their copies in restic
-  // repositories. Skip the first copy in each repository, because all of its data counted as new.
+  // Plain archives do not record how much data changed since the previous backup. restic does, so use its numbers if
+  // the backups were copied to a repository. Skip each repository's first backup, in which all data is new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -232,9 +232,8 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
 }
 
 /**
- * Warns about destinations that are too small for all the backups that the retention policy will keep. To avoid
- * repeated alerts, a new warning is raised only right after a service's first backup. Any later run can clear the
- * warning.
+ * Warns if a destination will run out of space as backups accumulate up to the retention limit. To avoid repeated
+ * alerts, it warns only after a service's first backup. Later runs just update or clear an existing warning.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')

@@ -14,8 +14,8 @@ import {reportFindings} from './findings.js'
  */
 const DAILY_MS = 22 * 3_600_000
 /**
- * How long a destination counts as immutable after it has refused a test deletion. This is long enough for two daily
- * tests in a row to be inconclusive.
+ * A daily test checks that an immutable destination refuses deletions. A passed test stays valid for this long, so two
+ * days without a clear result do no harm.
  */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder, including backups')
@@ -38,10 +38,10 @@ interface Probes {
 }
 
 /**
- * Tests whether the destinations configured as immutable really refuse deletions, and reports those that do not. Each
- * is normally tested once a day. Never fails.
- * @param isInteractive true to test again on the same day. A server that logs each deletion attempt is retested only if
- * it did not pass, to keep its log clean.
+ * Tests once a day that each immutable destination really refuses deletions, and reports those that do not. Never
+ * fails.
+ * @param isInteractive true to repeat today's test. A passed test is still not repeated on servers that log deletion
+ * attempts, to keep their logs clean.
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -83,8 +83,8 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // A destination's immutability is tested once a day, and a passed test is valid only for a limited time. So if a
-  // later test is inconclusive, retry it early, before the passed test expires.
+  // Normally, test the destination's immutability once a day. If a test is inconclusive after an earlier one passed,
+  // retry sooner, because the earlier result will expire.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -109,8 +109,8 @@ function review(autopilot: Autopilot): void {
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
-    // Do not alert just because the last immutability test is too old. That means the destination is offline, which
-    // raises its own alert once backup copies to it are overdue.
+    // Do not alert if the immutability test merely has not run lately. This happens when the destination is offline,
+    // and the user is then alerted about overdue copies anyway.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
       .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])
@@ -128,8 +128,8 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
 }
 
 /**
- * Returns the database key for a destination's immutability test results. The key includes the address, because one
- * destination can have several, such as a Proxmox storage for guests and a restic repository for files.
+ * Returns the database key for a destination's immutability test results. One destination can use both a Proxmox
+ * storage and a restic repository, so the key includes the address to tell them apart.
  */
 function keyOf({catalog, settings}: Autopilot, target: Target): string {
   return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`

@@ -96,8 +96,8 @@ export function inspectBackup(
 }
 
 /**
- * Returns the result to use if the data loss check crashes, so that the backup can still finish. Problems that were
- * already reported stay open. The previous backup is kept from deletion, so that the next run can repeat the check.
+ * Returns a fallback result for when data loss detection crashes, so that the backup can still finish. It leaves known
+ * problems open. It also protects the previous backup from pruning, so that the next run can compare with it.
  */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
@@ -138,8 +138,8 @@ function tableReader(
 }
 
 /**
- * Returns the file lists of the backups that are kept because of possible data loss, by run ID. Each is read from the
- * first copy that works.
+ * When files go missing, a backup that still has them is protected from pruning. Returns the file list of each such
+ * backup, by run ID. If one copy of a backup is unreadable, the next is tried.
  */
 async function heldFileLists(
   earlier: readonly Backup[],
@@ -147,8 +147,8 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Also try to read the file lists of damaged backups, because those lists are often intact. A data loss alert can be
-  // closed only if such a list shows that the lost files are back.
+  // Fall back to damaged backups, because their file lists are often still readable. Without the old list, there is no
+  // way to tell whether lost files have come back.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
@@ -174,8 +174,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // Compare the new backup with the newest one that was checked for data loss. A killed run can leave an unchecked
-  // backup, in which the data might already be missing.
+  // Prefer an earlier backup that was itself checked for data loss. An unchecked one, left by a killed run, might
+  // already lack data, so comparing with it would hide the loss.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

@@ -19,10 +19,10 @@ export function guestComponents({vmids}: BundleContent): Component[] {
 }
 
 /**
- * Fails with `refused` if many guests in the previous recovery bundle are now missing from the cluster, as after a
- * disaster. A new bundle would omit those guests, so a later recovery would silently skip them.
- * @param isOwn true if this installation has stored a bundle at the destination before. If false, as after a partial
- * recovery, a single missing guest causes the failure.
+ * Fails with `refused` if many guests have disappeared since the last recovery bundle, as after a disaster. A new
+ * bundle would omit them, so a later recovery would silently skip them.
+ * @param isOwn false for this installation's first bundle at the destination. A recovery may still be incomplete then,
+ * so no guest may be missing.
  */
 export function checkNoLostGuests(
   previous: Receipt | undefined,

@@ -43,8 +43,8 @@ export async function maintainTarget(autopilot: Autopilot, updated: UpdatedTarge
 }
 
 /**
- * Verifies and prunes each shared repository once, at the end of a run. Returns the results by `Target.name`. If a
- * service is locked by another run, the maintenance of its backups waits until its next backup.
+ * Verifies and prunes the repositories that several services share, once at the end of a run. A service that another
+ * run has locked is skipped until its next backup. Returns the results by `Target.name`.
  */
 export async function maintainPools(
   autopilot: Autopilot,
@@ -126,7 +126,8 @@ export function expiredAt(
 function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<Map<string, string[]>> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
-    // Do not prune while using a temporary state database. It may not know which backups must be kept after data loss.
+    // Do not prune while the state database is unavailable. Its in-memory substitute may not know which backups are
+    // protected from deletion.
     if (state.isTemporary) return fail('refused', 'the state database is unavailable')
     const expired = new Map<Target, Receipt[]>()
     let destination: Destination | undefined
@@ -159,8 +160,8 @@ function isPooled({drivers}: Autopilot, target: Target): Promise<boolean> {
 }
 
 /**
- * Lists, verifies and prunes backups. A service's backups are pruned only if listing and verification could be
- * completed, so that an intact backup is never deleted in favor of a damaged one.
+ * Lists, verifies and prunes backups. If a service's backups cannot be listed or verified, they are not pruned, because
+ * pruning might then keep damaged backups and delete intact ones.
  */
 async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Promise<Map<string, Maintenance>> {
   const targets = updated.map(({target}) => target)

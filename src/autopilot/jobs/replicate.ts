@@ -210,8 +210,8 @@ export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[
 }
 
 /**
- * Fails with `not-supported` if a copy destination does not support the format of the primary destination's backups.
- * @param original the backup to copy; by default, the next one
+ * Fails with `not-supported` if a backup cannot be copied to a destination because of its format.
+ * @param original the backup to copy. If omitted, the check applies to future backups.
  */
 export function checkCopyable(
   {drivers, settings}: Autopilot,
@@ -227,8 +227,8 @@ export function checkCopyable(
 }
 
 /**
- * Chooses the newest usable backup to copy, but prefers backups that the autopilot itself checked. An attacker could
- * have planted an unchecked backup on a Proxmox storage, and the autopilot would sign its copy as authentic.
+ * Chooses the newest usable backup to copy, preferring those that the autopilot inspected when they were made. Any
+ * other could have been planted on the Proxmox storage, and its copy would get our signature.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
@@ -264,8 +264,8 @@ function ensureCopy(
       catalog
         .replicas(target)
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
-    // Run the daily verification before deciding that an existing copy is intact. Otherwise, the same run could skip
-    // the copy and later find it damaged.
+    // A backup is not copied again if it already has an intact copy. Run the daily verification first, so that any
+    // damaged copy that it finds is replaced in this run.
     if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
       yield* scrubTarget(autopilot, target, destination)
     const present = ofBackup()

@@ -5,9 +5,9 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Reports a problem if the current credentials are not allowed to restore a guest's newest backup, because it has
- * settings that only root can restore. If the autopilot runs in its own container, also reports any other access that
- * it lacks. Never fails.
+ * Reports missing permissions, and never fails. It checks for:
+ * - guest backups with root-only settings that the current credentials cannot restore
+ * - access that the autopilot lacks when deployed in its own container
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot

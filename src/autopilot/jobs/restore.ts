@@ -122,8 +122,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
   }
 
   /**
-   * Keeps the restore's own error message after an interruption, because it tells the user what state the data was left
-   * in. The generic interruption message does not.
+   * Marks a failure as `interrupted`, but keeps its message, which tells the user what state the restore left the data
+   * in.
    */
   protected override interrupted(_name: string, failed: Failure): Failure {
     return {...failed, kind: 'interrupted'}
@@ -230,7 +230,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
  */
 function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  // An in-place restore needs to know which paths the backup covers, so keep that list (`components`).
+  // Keep the list of backed-up paths (`components`) only for an in-place restore, which needs it.
   return inPlace && components !== undefined ? {...needed, components} : needed
 }
 

@@ -53,8 +53,8 @@ export class ScanBatch {
   }
 
   /**
-   * Returns a service's backups at one destination, as recorded before the current round of backup scans began. Returns
-   * undefined if that round began too long ago or does not cover this service and destination.
+   * Returns a service's backups at one destination, as they were recorded when this `ScanBatch` was created. Returns
+   * undefined if the batch has expired or does not include them.
    */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
@@ -225,8 +225,8 @@ function recordDeletedReplicas(
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
   const holds = catalog.holds(service.name)
   const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
-  // A backup that has disappeared might have been pruned by the storage's own retention policy. Collect the protected
-  // backups, for which that explanation is ruled out.
+  // Some storages prune backups on their own, but never protected ones. So a protected backup that has disappeared must
+  // not be treated as expired.
   const protectedIds = holds
     .flatMap((hold) => heldReplicas(replicas, hold))
     .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
@@ -270,16 +270,16 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // If a backup was made with a config file that no longer exists, assume that the user renamed that file to the
-  // current one. The exception is when the current file already has backups of the service, and none came from the old
-  // file.
+  // This backup was made with another config file. If that file is gone, it was probably renamed, so treat the backup
+  // as ours. But if we already have backups of the service and none was made with that file, assume that the file is
+  // unrelated.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 
 /**
- * Rebuilds the records of reported problems and of backups that must not be deleted, from the metadata stored with the
- * backups. This is needed after the state database was lost or a run was killed.
+ * Restores state that is missing after a lost database or a killed run. Each backup's metadata lists the open problems
+ * and the backups to protect from pruning, so both are imported from there.
  * @param adopted the backups that were just discovered at the destination
  * @param known the backups of the service that were already recorded
  */
@@ -290,8 +290,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Some backups, such as those on a Proxmox storage, have no metadata about reported problems. Do not count them as
-  // already imported, so that the metadata is still read from a copy at another destination.
+  // Find the backups whose metadata has already been imported. A backup on a Proxmox storage has no such metadata, so
+  // it does not count: its copy at another destination may still have some to import.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -314,9 +314,9 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Handles a backup that is discovered late, because its destination was offline when the state database was rebuilt.
- * The backup has not been checked for files that newer backups lack. It is therefore kept from deletion until it has
- * been compared with the next backup.
+ * Handles an old backup that was missed when the state database was rebuilt, because its destination was offline. It
+ * might hold files that have been lost since. So it is protected from pruning until it has been compared with the next
+ * backup.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -61,9 +61,9 @@ export async function refreshTargets(
 }
 
 /**
- * Verifies a service's backups at one destination, in this order: modified backups, the newest one if it was never
- * verified, and then those verified longest ago, as far as the `read_back` setting allows. Damage is recorded, not
- * returned. Fails with the destination's failure if it cannot be listed or read.
+ * Verifies a service's backups at one destination, and records any damage. It starts with backups whose files have
+ * changed, and the newest backup if it is unverified. It then rechecks the others in rotation, within the `read_back`
+ * limit. Fails if the destination cannot be listed or read.
  */
 export function scrubTarget(
   autopilot: Autopilot,
@@ -101,8 +101,8 @@ export function scrubTarget(
     }
 
     if (destination.isPooled) {
-      // A restic repository has its own daily verification quota. Verifying any one of its backups triggers that daily
-      // check.
+      // No download limit is needed here. Verifying any backup in a restic repository runs the repository's daily
+      // check, which limits how much it reads.
       const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
       const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
       for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
@@ -146,8 +146,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // If the next verification is scheduled implausibly far ahead, run it now. Such a date can be left over from a
-    // wrong clock, or from an earlier, lower `read_back` setting.
+    // If the next verification is implausibly far in the future, run it now. The clock may have been wrong, or the user
+    // has since raised the verification rate (`read_back`).
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -178,8 +178,8 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // A backup made by another installation has no recorded verification results, so judge it by the current result
-    // alone.
+    // Backups made by another homelab installation are not in our database. For those, use only the verification that
+    // just ran.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined
@@ -187,8 +187,8 @@ export function readReplica(
 }
 
 /**
- * Fully verifies the newest backup of a service at one destination, or all of its backups. If this installation has
- * none there, as on a new machine, verifies those made by other installations. Fails with `check-failed` if one is
+ * Fully verifies a service's newest backup at a destination, or every backup if `all` is set. On a machine that has
+ * made no backups there, uses the backups of other homelab installations. Fails with `check-failed` if a backup is
  * damaged, missing or unsigned.
  */
 export function verifyTarget(

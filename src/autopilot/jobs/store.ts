@@ -66,7 +66,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
 
     if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
       return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
-    // A failed upload may have revealed damage in the repository. List the backups again to record it.
+    // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
     if (sent.isErr() && sent.error.kind === 'check-failed') await scanTarget(autopilot, target)
     return sent
   })

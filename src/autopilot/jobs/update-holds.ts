@@ -7,10 +7,10 @@ import type {Target} from '../settings/target.js'
 const RECENT_UPDATES = 200
 
 /**
- * Returns the backups that retention must keep because of updates:
- * - Pre-update backups, as rollback points. They are kept for the `keep_snapshot` period, or longer if the update left
- * the service broken.
- * - The newest regular backups, so that pre-update backups do not count toward `keep_last`.
+ * Returns the backups to protect from pruning after updates:
+ * - Pre-update backups, for rollbacks. They stay for the `keep_snapshot` period, or longer if the update broke the
+ * service.
+ * - The newest regular backups. Otherwise, pre-update backups could use up the `keep_last` limit and push them out.
  */
 export function updateHolds(
   {settings, state, timing}: Autopilot,

@@ -8,10 +8,9 @@ const MISSED_CHECKS = 3
 const MIN_LIFETIME_MS = 10 * 60_000
 
 /**
- * Returns the health to display for each monitored item, by name. A failure is shown until a later check passes. An
- * `up` result can expire:
- * - If the item is missing from the latest cluster data, it becomes `unknown`.
- * - If the result is too old, a service with health checks becomes `unknown`, and any other item is omitted.
+ * Returns the health to display for each monitored item, by name. A failure is shown until a check passes.\n`up`
+ * changes to `unknown` if the cluster no longer lists the item, or if a service's health checks have not run recently.
+ * Other items with an outdated `up` result are omitted.
  * @param now ms since 1970
  */
 export function currentHealth(
@@ -31,8 +30,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Detect monitored items, such as nodes and storages, that were missing from the latest cluster query. Every query
-    // updates the health result of the cluster API, so an item with an older result was not in the latest one.
+    // Nodes and storages are checked together with the cluster API. If one has an older result than the API, the latest
+    // check missed it, so its health is unknown.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)

@@ -135,7 +135,8 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', '
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
   const {check, evidence, fix = '', message, severity, subject} = finding
-  // The rules of `doctor` build each fix as a whole command line, with every name quoted.
+  // The fix is safe to suggest in an alert if it is a single `homelab` command, because `doctor` shell-quotes every
+  // name that it inserts.
   const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
@@ -181,8 +182,8 @@ function isMonitored({check, message}: Finding): boolean {
 const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
 
 /**
- * The `homelab doctor` checks that report at most one problem per node or other item. Such a problem keeps its ID when
- * its message changes, for example from "certificate expires soon" to "has expired".
+ * The `homelab doctor` checks whose problem IDs do not depend on the message. For example, a node's "certificate
+ * expires soon" and later "has expired" count as the same problem.
  */
 const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 

@@ -72,9 +72,9 @@ export class Monitor {
 
   /**
    * Runs health checks, and records their results and alerts in one transaction.
-   * @param repeat true to retry failed checks right away until the failure threshold is reached. If false, later rounds
-   * do the retrying, and database writes are batched.
-   * @param maxAgeMs maximum age of cached results for the cluster and the internet connection
+   * @param repeat true to retry a failed check at once, until the service counts as down. False to leave retries to
+   * later calls, and to batch database writes.
+   * @param maxAgeMs how long the cluster and internet checks may be cached
    * @param withCluster true to also check nodes and storages
    */
   async check(
@@ -116,8 +116,8 @@ export class Monitor {
   }
 
   /**
-   * True if this health check failure was already counted in the current interval. Several failing services can each
-   * trigger a recheck of the same dependency. Those rechecks must count as a single failure.
+   * True if this health check failure was already counted in the current interval. For example, three failing apps each
+   * trigger a check of their shared database, but its failure must count only once.
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
@@ -146,8 +146,8 @@ export class Monitor {
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-      // A user can mute a service before a planned downtime, until the service is back up. Unmute it if the downtime
-      // has not begun within a grace period.
+      // The service is up, so end any mute that was set to last until it is healthy again. Keep a very recent mute,
+      // because the user may be just about to take the service down.
       state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
     }
   }
@@ -166,8 +166,8 @@ export class Monitor {
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,
-      // A node counts as in maintenance while it is being upgraded. This is detected by a lock with the node's name,
-      // such as `node pve1`.
+      // Nodes that are being upgraded also count as in maintenance. They appear in the `updating` list under names such
+      // as `node pve1`.
       inMaintenance: (subject) =>
         windows.some(({services}) => services?.some((name) => name === subject.name || isAbout(subject, name)) ?? true),
     }
@@ -231,8 +231,8 @@ export class Monitor {
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
       ...(await this.components.of(composite, (service) => observeComponents(this.autopilot, service), waitMs)).flat(),
     ]
-    // If a service's public URL failed its check although the internet connection seemed up, test the connection again,
-    // because it may just have dropped.
+    // A public URL may have failed its check because the internet connection has just dropped. If the connection was up
+    // at its last test, test it again now.
     const isSuspicious =
       offline === undefined && observed.some(({dependsOn}) => dependsOn.some(({kind}) => kind === 'internet'))
     const problem = isSuspicious ? (await this.uplink.get(0)).value : offline
@@ -287,8 +287,8 @@ export class Monitor {
   }
 
   /**
-   * Converts a problem of the daemon itself, such as an invalid config file, to a health check result. Returns an empty
-   * list if this problem has never occurred.
+   * Reports on the daemon itself as a health check result, for example on whether its config file is valid. A passing
+   * result is returned only if the check has failed before.
    */
   private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot

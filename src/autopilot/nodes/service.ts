@@ -55,7 +55,8 @@ export interface NodeUpgradeSettings {
    */
   readonly suspectBackups: ReadonlySet<string>
   /**
-   * The boot ID of this machine. It identifies the node that the autopilot itself runs on, which must not be upgraded.
+   * The kernel's boot ID on this machine. A node with the same boot ID is running the autopilot, and must not be
+   * upgraded.
    */
   readonly ownBootId: string
 }
@@ -210,8 +211,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   }
 
   /**
-   * Returns the hint for an unreadable package source. If the node uses the enterprise repository without a
-   * subscription, the hint is the fix from `doctor`.
+   * Returns advice for an APT repository that cannot be read. If the node uses the Proxmox enterprise repository
+   * without a subscription, suggests the no-subscription repository.
    */
   private async remedy(node: string, {hint}: Failure): Promise<string | undefined> {
     const info = this.pve.repository(NodeInfoRepository)

@@ -22,7 +22,10 @@ export interface GuestAccess {
   readonly waitOptions: () => WaitOptions
 }
 
-/** Time limit for a program. It is long because an update may take an hour; each step of an update has a shorter limit. */
+/**
+ * Time limit for any program that runs in a guest. It has to be long enough for updates, whose steps also have shorter
+ * limits of their own.
+ */
 const TIMEOUT_MS = 3_600_000
 /**
  * Output limit for a program in a container, which could otherwise print forever. For VMs, the guest agent has its own

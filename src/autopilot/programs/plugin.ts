@@ -144,8 +144,8 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
 }
 
 /**
- * Waits for a plugin that transfers data. Returns a problem if the plugin stalled or left a process running, which
- * makes its response unreliable.
+ * Waits for a plugin to finish a data transfer. Returns an error message if the plugin stalled, or exited while a child
+ * process was still running. The transfer may then be incomplete.
  */
 async function superviseTransfer(
   {ended, process: child, stop}: Running,

@@ -108,7 +108,10 @@ class AfterMark extends Transform {
   #before: Buffer | undefined = Buffer.alloc(0)
   #left = MAX_BANNER_BYTES
 
-  /** @param onFlood called once if the SSH login banner exceeds its size limit */
+  /**
+   * Creates the stream that strips the SSH login banner.
+   * @param onFlood called once if the banner is too large
+   */
   constructor(private readonly onFlood: () => void) {
     super()
   }
@@ -118,8 +121,8 @@ class AfterMark extends Transform {
     this.#before = Buffer.concat([this.#before, piece])
     const at = this.#before.indexOf(`${MARK}\n`)
     if (at < 0) {
-      // Discard the SSH login banner, except for its last bytes. They may be the beginning of the marker that precedes
-      // the program's output.
+      // A marker line separates the SSH login banner from the program's output. It has not arrived yet, so discard the
+      // data. Keep the last bytes, in case the marker is split across chunks.
       this.#before = this.#before.subarray(-MARK.length)
       if (this.#left > 0 && (this.#left -= piece.length) <= 0) this.onFlood()
       return done()
@@ -147,12 +150,9 @@ export class Programs {
     private readonly environment: Readonly<Record<string, string | undefined>>,
     private readonly signal?: AbortSignal,
     private readonly isLimited = false,
-    /** The default time limit for programs (`program_timeout`), used unless `within` sets another. */
+    /** The default time limit for programs, from the `program_timeout` setting. The `within()` method overrides it. */
     private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
-    /**
-     * The time limit for the programs that this instance runs, in ms. It is also enforced on remote hosts. See
-     * `within`.
-     */
+    /** The time limit set by the `within` method, in ms. It is also enforced on remote hosts. */
     private readonly limitMs?: number,
     /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
@@ -223,8 +223,8 @@ export class Programs {
   }
 
   /**
-   * Starts a program that streams data. It has no time limit as long as data keeps moving.
-   * @param hasFixedLimit true if the timeout counts from the start instead
+   * Starts a program that streams data. By default, it times out only if the data stops flowing.
+   * @param hasFixedLimit true to limit its total running time
    */
   start(program: Program, hasFixedLimit = false): Running {
     const action = this.simulation() && sshAction(program)
@@ -241,8 +241,8 @@ export class Programs {
     const {isLimited, limitMs, signal} = this
     const [file, words] =
       host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
-    // Give a local program a unique environment variable. Its descendants inherit the variable, so they can be found
-    // and killed. Do not mark ssh, because killing its master connection would affect other programs.
+    // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
+    // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
@@ -276,8 +276,8 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // A program times out only if it stops making progress. Progress is the bytes that the program itself moves, plus
-    // those reported by the current backup or restore, if there is one.
+    // A program does not time out while data is flowing. Both its own I/O and the progress of the backup or restore
+    // that it belongs to count as activity.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
@@ -364,7 +364,10 @@ export class Programs {
   }
 }
 
-/** Describes how a program would use SSH, for a message; undefined if it does not. */
+/**
+ * Returns a phrase for messages about a program that needs SSH, such as `use an SFTP repository`. Returns undefined for
+ * other programs.
+ */
 function sshAction({args, command, env = {}, host}: Program): string | undefined {
   if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`
   if (/(?:^|\/)(?:ssh|scp|sftp)$/.test(command)) return `run ${command}`

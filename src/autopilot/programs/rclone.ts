@@ -81,8 +81,8 @@ export class RcloneRemotes {
   }
 
   /**
-   * True if an environment variable may be passed to rclone for this repository. Only credentials for other remotes or
-   * providers are withheld.
+   * True if an environment variable may be passed to rclone. False for the credentials of rclone remotes and cloud
+   * providers that this repository does not use.
    */
   needs(name: string): boolean {
     const remotes = [...this.#remotes].map(([remote, options]) => {
@@ -92,7 +92,8 @@ export class RcloneRemotes {
     if (!name.startsWith('RCLONE_')) {
       return remotes.some(({backend, options}) => {
         const setting = options.get('env_auth') ?? this.variables[`RCLONE_${backend.toUpperCase()}_ENV_AUTH`] ?? ''
-        // rclone's Google Cloud Storage backend uses the provider's variables even without `env_auth`.
+        // rclone normally reads a cloud provider's environment variables only if `env_auth` is set. For Google Cloud
+        // Storage, it always does.
         return PROVIDERS[backend]?.test(name) === true && (backend === 'gcs' || /^[t1]/i.test(setting))
       })
     }

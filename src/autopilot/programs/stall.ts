@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import type {Readable} from 'node:stream'
 
 /**
- * How often a program's progress is checked within one stall timeout. Counting checks instead of elapsed time avoids
- * false timeouts after the machine was suspended.
+ * A program counts as stalled after this many checks without progress. Measuring elapsed time instead would cause false
+ * timeouts when the machine wakes from suspend.
  */
 export const CHECKS_PER_LIMIT = 8
 /**
@@ -34,10 +34,7 @@ export interface Usage {
 export class StallWatch {
   isStalled = false
   #checks = 0
-  /**
-   * The number of the stall check at which the program last made progress, and the program's I/O and CPU usage at that
-   * check.
-   */
+  /** When the program last made progress, counted in timer ticks, and its I/O and CPU counters at that time. */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
 
@@ -61,8 +58,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // Only restic's failed attempts at a request are tracked. So if a request has not failed for a long time, assume
-      // that it succeeded, and restart its timeout at the next failure.
+      // Successful retries are not tracked. If this request last failed long ago, assume that it has worked since, and
+      // start a new timeout.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -84,8 +81,8 @@ export class StallWatch {
   }
 
   /**
-   * True if the child process is waiting on the autopilot, for input or for its output to be read. That does not count
-   * as a stall.
+   * True if the child process is waiting for this process to write to its stdin or read its stdout. Such a wait does
+   * not count as a stall.
    */
   #isWaitingForUs(): boolean {
     const {stdin, stdout} = this.child
@@ -115,8 +112,8 @@ interface Counted {
 }
 
 /**
- * Counts the bytes that a child process prints, because the Bun runtime does not. Stall detection subtracts them from
- * the process's total I/O, so that status output does not count as progress.
+ * Counts the bytes that a child process prints, because Bun does not. A stuck process may keep printing status lines,
+ * so these bytes must not count as progress.
  */
 export function countOutput(pipe: Counted & Readable): void {
   // Unlike `on`, `prependListener` does not switch the stream to flowing mode.

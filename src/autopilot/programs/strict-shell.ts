@@ -5,9 +5,9 @@
 const LOOP = /\bfor\s+\w+\s+in\b[^;\n]*(?:\$\(|`)/
 
 /**
- * Bash code that runs before a user's hook, and aborts the hook when a command inside `$(…)` fails. It ignores expected
- * failures: conditions, commands followed by `||`, grep without a match, and commands with `2>/dev/null`.
- * The arguments of `watch` are the length of the pipeline and the exit code of its first command.
+ * Bash code that is prepended to a user's hook. It aborts the hook if a command inside `$(…)` fails, which `set -e` can
+ * miss. Harmless failures are ignored, such as grep without a match, or a command with `||` or `2>/dev/null`.
+ * In its `watch` function, $1 is the number of commands in the failed pipeline, and $2 is the first one's exit code.
  */
 const WATCH = `watch() { local expected='(2> ?/dev/null|[$][(]ls )[^;)]*[|] *'; case "$BASH_SUBSHELL $1 $2 $BASH_COMMAND" in
 '0 '* | *' 1 '?' ls '* | *'2> /dev/null'* | *' 1 1 '*'grep '* | *' 1 1 [ '* | *' 1 1 pidof '* | *' '[2-9]' 0 '* | *' '[2-9]' 141 '*) ;;

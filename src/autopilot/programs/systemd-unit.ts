@@ -7,9 +7,9 @@ export interface UnitRequest {
 }
 
 /**
- * systemd sandboxing options for the daemon. User units get only those that work without root. All of them still allow
- * ssh, restic and docker, backups of all readable files, and restores of setgid files. `ProtectSystem=full` makes /usr,
- * /boot and /etc read-only, and needs root.
+ * systemd sandboxing options for the daemon. They still let it run ssh, restic and docker, back up all readable files,
+ * and restore setgid files. System units also get `ROOT_HARDENING`, which needs root and makes /usr, /boot and /etc
+ * read-only.
  */
 const HARDENING = `UMask=0077
 NoNewPrivileges=yes

@@ -271,9 +271,9 @@ export function padded(bytes: number): number {
 }
 
 /**
- * Removes tar's process ID from an archive, so that unchanged files produce identical archives. GNU tar always puts its
- * PID in the placeholder name of a sparse file: `GNUSparseFile.PID/NAME`. The file's real name is stored separately, in
- * a pax record.
+ * GNU tar writes its process ID into the header of each sparse file, as the dummy name `GNUSparseFile.PID/NAME`. This
+ * removes the ID, so that unchanged files give identical archives. The real name is in a pax record, and is not
+ * affected.
  */
 export async function* withoutProcessIds(chunks: Chunks): Chunks {
   const splitter = new TarSplitter()
@@ -289,8 +289,9 @@ export async function* withoutProcessIds(chunks: Chunks): Chunks {
 }
 
 /**
- * Replaces tar's process ID with 0 in the name that tar gives a sparse file (`GNUSparseFile.PID/NAME`).
- * @param blocks a pax header, its records, and the header of a sparse file. Other layouts are returned unchanged.
+ * GNU tar stores a sparse file under the name `GNUSparseFile.PID/NAME`. Replaces the PID with 0, so that unchanged
+ * files produce identical archives.
+ * @param blocks a pax header, its records, and the header of a sparse file. Anything else is returned unchanged.
  */
 function withFixedPlaceholder(blocks: Buffer): Buffer {
   const size = numberAt(blocks, SIZE_OFFSET, 12)
@@ -301,13 +302,12 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
-  // Drop the pax `path` record, because it contains tar's process ID too. tar writes this record for placeholder names
-  // that are long or not ASCII.
+  // tar gives a sparse file a dummy name that contains tar's process ID. A long or non-ASCII name is repeated in a pax
+  // `path` record. Drop that record to keep the archive reproducible.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Truncate the placeholder name that tar gives a sparse file to a fixed length. tar has already cut a long name to
-  // fit the header, so the amount that remains depends on the number of digits in tar's process ID, which is part of
-  // the name.
+  // Make the dummy name of a sparse file (`GNUSparseFile.PID/name`) reproducible. Replace the PID with 0. Also cut the
+  // name to a fixed length, because a longer PID leaves less room for the rest.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),

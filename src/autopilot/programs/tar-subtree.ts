@@ -8,8 +8,8 @@ export interface Subtree {
   /** Absolute path of the file or folder to extract from the backup. */
   readonly path: string
   /**
-   * Hard links in the folder being extracted whose data the tar archive stores under a path outside that folder. That
-   * data is extracted under the link's path instead. If a file has several such links, only one needs to be listed.
+   * Hard links that point out of the folder being extracted. tar stores a file's data only once, under the path
+   * `stored`, so that entry is extracted as `link` instead. One link per file is enough.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }

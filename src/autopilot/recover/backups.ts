@@ -68,8 +68,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // If the newest backup was made with another config file, the problems found in that backup are not in the state
-    // database. Read them from the backup's metadata.
+    // The state database lists problems only for backups made with this config file. For any other backup, read the
+    // problems from its metadata.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),
@@ -87,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if an unauthenticated backup on a Proxmox storage has a different VMID than the service's guest. The VMID is
- * compared instead of the service name in the backup's notes, because anyone who can make backups can set the notes.
+ * True if a backup of unproven origin on a Proxmox storage belongs to another guest, judging by its VMID. The service
+ * name in the backup's notes is ignored, because anyone who can make backups could fake it.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (

@@ -51,8 +51,8 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // In `--map OLD=NEW`, NEW can also name a storage or bridge of the lost cluster, because the recovery might
-      // recreate it.
+      // The recovery may recreate the lost cluster's storages and bridges. So accept their names as NEW in `--map
+      // OLD=NEW`, even if they do not exist yet.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

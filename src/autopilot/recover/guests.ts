@@ -113,7 +113,7 @@ export function placeArchivedGuest(placing: Placing, savedConfig: string, notes:
   })
 }
 
-/** Returns a note for each guest in the cluster export that has no backups. */
+/** Returns a note for each guest that appears in the saved cluster configuration but was never backed up. */
 export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle): Note[] {
   const known = new Set([deployment?.vmid, ...guests.map(({vmid}) => vmid)].map(String))
   const exported = readSaved(exportFiles).unwrapOr(undefined)?.saved ?? []

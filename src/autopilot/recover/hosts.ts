@@ -86,8 +86,8 @@ export function surveyHost(
 }
 
 /**
- * True if a restore would overwrite an existing guest. This asks the hypervisor, because a guest can exist even if its
- * files are not at the backed-up paths.
+ * True if a restore would overwrite an existing guest. Asks the hypervisor instead of looking for the guest's files,
+ * because they may have moved since the backup.
  */
 function replacesGuest(
   autopilot: Autopilot,

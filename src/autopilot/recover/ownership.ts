@@ -19,8 +19,8 @@ export interface RecoveryAttempt {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   /**
-   * When the recovery command started, in ms since 1970. Data that was restored after this time is assumed not to have
-   * been modified since.
+   * When the recovery command started, in ms since 1970. Used to decide whether restored data is still recent enough to
+   * overwrite safely.
    */
   readonly since: number
 }
@@ -29,8 +29,8 @@ export interface RecoveryAttempt {
 export interface RecoveredHost {
   readonly guest: string
   /**
-   * True if the service's files in the restored guest are assumed to be unmodified, so that the recovery may overwrite
-   * them.
+   * True if the recovery may overwrite the service's files inside this guest. That is allowed shortly after the guest
+   * was restored, when nobody is likely to have changed them.
    */
   readonly isOwn: boolean
 }
@@ -44,10 +44,9 @@ export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: num
 }
 
 /**
- * Returns the restored guest in which a service runs, if any, and whether the recovery is allowed to overwrite the
- * service's files there. Overwriting is allowed for an hour after the guest became usable, because the files are
- * probably still unchanged. It stops being allowed as soon as a recovery finishes with nothing to retry for the
- * service.
+ * Returns the restored guest in which a service runs, if any. `isOwn` is true while the recovery may overwrite the
+ * service's files in that guest. To protect new data, this permission expires an hour after the guest's first start (or
+ * its restore, if no start was recorded). It also expires once a recovery finishes without a failure for the service.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,
@@ -71,8 +70,8 @@ export function recoveredHost(
 }
 
 /**
- * Records when a restored guest is first started. A recovery may overwrite the guest's data only for a limited time,
- * which counts from this start. The guest might stay stopped for hours before that, while other guests are restored.
+ * Records when a restored guest is first started, which can be hours after its restore. For one hour from then, the
+ * recovery assumes that the guest has no new data, and may overwrite its files.
  */
 export async function recordFirstStart(
   {state, timing}: Autopilot,

@@ -144,8 +144,8 @@ async function chooseFor(
     })
   }
 
-  // Do not warn that a backup was made with another config file. That is expected, because the recovery works with a
-  // copy of the original file.
+  // A recovery runs with a temporary copy of the config file, so every backup seems to come from a different config
+  // file. Drop that warning.
   const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
     (doubt) => !doubt.endsWith(OTHER_FILE),
   )
@@ -248,8 +248,8 @@ function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn
 
 /**
  * Sorts services for the recovery by these rules, in order:
- * 1. Dependencies come first.
- * 2. Services that must wait for a host come last, because that host may be one of the other services.
+ * 1. A service comes after its dependencies.
+ * 2. Services that may need a restored guest to be running come last.
  * 3. Older backups come first, so that a folder shared by two services ends up with the newer files.
  */
 function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {

@@ -8,7 +8,7 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
 }
 
 /**
- * Returns the saved plan of a recovery, with the latest placement of its guests. The placement can change after the
+ * Returns the saved plan of a recovery, updated with where each guest will be restored. That is decided again once the
  * cluster's storages and bridges are restored.
  */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * Returns false if an earlier recovery of the service used a different break-in time (`--before`). Its result cannot be
- * reused, because it might have restored a backup that the intruder forged.
+ * False if the service was already recovered with a different `--before` time. That flag excludes backups made after an
+ * attack, so the earlier recovery might have restored a forged one.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)

@@ -29,7 +29,10 @@ export interface ServiceReport {
 }
 
 export interface RecoveryReport {
-  /** True if every selected service was restored or kept, none is known to be unhealthy, and every other step has succeeded. */
+  /**
+   * True if the recovery succeeded: every selected service was restored or still existed, none is unhealthy, and all
+   * other steps succeeded.
+   */
   readonly ok: boolean
   readonly services: readonly ServiceReport[]
   /** The recovery steps that restore the cluster settings and install the autopilot's config file. */

@@ -72,10 +72,11 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if restoring a service would overwrite data on its host, other than data written by this
- * recovery. Returns undefined if the restore can proceed. Returns a finished result if no restore is needed, for
- * example because the service's guest was restored with newer files.
- * @param hasBegun true if the existing data might come from an earlier attempt at this restore
+ * Checks a service's host for existing data before a restore. There are three outcomes:
+ * - undefined: the restore can proceed.
+ * - a step result: no restore is needed, e.g. the files came back with their VM.
+ * - `refused`: the restore would overwrite data that this recovery did not write.
+ * @param hasBegun true if an earlier attempt at this restore may have written the data
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
   const {autopilot, plan, service} = work
@@ -165,8 +166,8 @@ async function restoreFrom(
   const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
-    // If the restore was interrupted, request it again, so that it resumes with the node, storages and bridges in the
-    // current recovery plan.
+    // The recovery plan may have changed since this restore was interrupted. Submit the restore request again, so that
+    // it resumes with the plan's current node, storages and bridges.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
     state.setProgress(run, restoreStep(name), {restoreRun: id})
     return id

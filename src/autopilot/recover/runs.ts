@@ -73,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Decides how a recovery step's error is recorded. An interruption counts as unknown. Every other error counts as
-   * failed, because later steps need a definite outcome. Running the recovery again retries the failed steps.
+   * Returns the outcome to record after an error in a recovery step. Later steps need a definite result, so it is
+   * `failed` unless the step was interrupted. Running the recovery again retries failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'

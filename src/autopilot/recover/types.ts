@@ -14,7 +14,10 @@ export interface RecoveryRequest {
 
 export interface PlannedService {
   readonly name: string
-  /** The kind of service. `system` is the configuration of a host, which is restored to a folder and never applied. */
+  /**
+   * The kind of service. `system` means a host's own config files. They are restored to a separate folder, and never
+   * overwrite the live ones.
+   */
   readonly kind: 'files' | 'guest' | 'system'
   /**
    * What the recovery does with the service. `keep`: leave an existing guest unchanged. `blocked`: it cannot be

@@ -30,8 +30,8 @@ export interface Access extends Variables {
 }
 
 /**
- * Returns the address and credentials of a destination. An auto-generated restic password is left out, because it is
- * stored next to the repository anyway. Fails if a secret cannot be read.
+ * Returns the address and credentials of a destination. Omits the generated password of a local restic repository,
+ * which is kept in a file beside that repository. Fails if a secret cannot be read.
  */
 export function accessTo(autopilot: Autopilot, destination: DestinationSettings): Async<Access> {
   return safeTry(async function* () {
@@ -78,8 +78,8 @@ function withFiles(login: Login): Variables {
 }
 
 /**
- * Returns the files to write so that another machine gets these environment variables: an environment file, and next to
- * it the files that the variables point to.
+ * Returns the path and text of an env file that sets these variables on another machine. If a variable points to a
+ * file, as `RCLONE_CONFIG` does, a copy of that file is returned too.
  */
 export function environmentFiles(
   file: string,

@@ -96,10 +96,9 @@ export class Locations {
   }
 
   /**
-   * Returns the physical location of a copy destination, as set in the config file or else derived from its address.
-   * The result also takes into account the filesystem on which the copies were last seen, because copies meant for an
-   * unmounted USB disk can end up on the system disk.
-   * @param implied the location derived from the destination's address
+   * Returns the physical location of a copy destination. Also considers which filesystem the copies are really on: if a
+   * USB disk was not mounted, they may be on the system disk.
+   * @param implied the location derived from the destination's address; used if the config file sets none
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
     const declared = destination.location === undefined ? implied : this.#ofName(destination.location)
@@ -143,8 +142,8 @@ export class Locations {
   }
 
   /**
-   * Adds a guest's node and storages to the dependencies of a machine that is itself a guest, such as a virtual NAS. If
-   * the node or a storage is lost, the machine is lost too.
+   * A machine such as a NAS may itself be a VM or container. If so, adds the node and storages that it runs on to its
+   * location, because losing them also destroys the machine.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster

@@ -41,9 +41,9 @@ export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefin
 }
 
 /**
- * Records that a recovery kit was printed, replacing the record of any earlier kit for the same destination. All kits
- * printed without `--destination` share one record.
- * @param keys the fingerprints of the encryption keys that can be recovered with the kit, by storage
+ * Records that a recovery kit was printed. Only the latest kit for each destination is remembered. Likewise, only the
+ * latest kit printed without `--destination` is remembered.
+ * @param keys fingerprints of the encryption keys that the kit gives access to, by storage
  */
 export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonly<Record<string, string>> = {}): void {
   const {state} = autopilot
@@ -59,7 +59,8 @@ export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonl
  * from the digest.
  */
 export function sectionDigest(section: unknown): string {
-  // Ignore rclone's token, because rclone writes a new one to its config file every hour.
+  // Leave rclone's access token out of the hash. rclone renews it every hour, which would make the printed recovery kit
+  // look outdated.
   const text = JSON.stringify(section ?? '', (_key, value: unknown) =>
     typeof value === 'string' ? value.replaceAll(/^token *=.*$/gm, '') : value,
   )
@@ -67,8 +68,8 @@ export function sectionDigest(section: unknown): string {
 }
 
 /**
- * Returns the names of the encrypted destinations that no printed recovery kit can unlock. The list is empty if a kit
- * unlocks at least one of them, because each stores the passwords of all the others.
+ * Returns the names of the encrypted destinations that a printed recovery kit could not unlock. Each destination stores
+ * the passwords of the others, so the result is either all of them or none.
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))

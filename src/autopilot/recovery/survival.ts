@@ -79,8 +79,8 @@ export class Survival {
     lost: string,
     cluster: Result<ClusterMap, Failure>,
   ): Promise<Result<readonly Survivor[], Failure>> {
-    // Use the cluster's layout even for file backups, because they might be stored on a network share that a guest
-    // provides.
+    // Use information about the cluster even for services outside it. Their backups might be on a network share that
+    // one of its guests provides.
     const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
@@ -118,7 +118,7 @@ export class Survival {
     })
   }
 
-  /** Returns a sentence for each copy destination that tells the user where it is assumed to be, physically. */
+  /** Describes the assumed physical location of each copy destination, in sentences such as `cloud is elsewhere`. */
   async assumptions(): Promise<string[]> {
     const locations = await this.#locations()
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
@@ -137,9 +137,8 @@ export class Survival {
   }
 
   /**
-   * Returns the planned backup location of a service that has no backups yet, to check it for a single point of
-   * failure. Returns an empty list if backup copies are configured, because the backups will then be in several
-   * locations.
+   * Returns where a service's first backup will be stored, to check for a single point of failure. Returns an empty
+   * list if backup copies are configured, because no check is needed then.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
@@ -151,7 +150,7 @@ export class Survival {
 
   /**
    * Returns the physical locations of a service and of its backups.
-   * @param unprinted the destinations that no printed recovery kit can unlock
+   * @param unprinted the encrypted destinations whose passwords cannot be recovered with any printed recovery kit
    */
   #placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
     const targets = targetsOf(this.autopilot.settings, service)
@@ -221,8 +220,8 @@ function knownNames(placements: readonly Placement[]): string[] {
 }
 
 /**
- * Returns everything that is lost together with a machine or storage. A lost storage includes its server. If the local
- * machine is lost and is a cluster node, that node is included.
+ * Returns everything to treat as lost when a machine or storage is lost. For a network storage, this adds its server.
+ * For the local machine, it adds its node name, if it is a cluster node.
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === THIS_MACHINE) return [lost, ...ownNodes]

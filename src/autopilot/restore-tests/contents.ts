@@ -60,8 +60,8 @@ function applicationOf({autopilot: {programs}, service}: RunningTest, root: stri
 }
 
 /**
- * Maps the Docker image IDs recorded in a backup to the images on this machine. An unavailable image is not an error
- * here, but is reported by the step that needs it.
+ * Maps the Docker image IDs in a backup to the IDs on this machine. If an image is unavailable, its ID is left
+ * unchanged, and the restore test reports the error when it tries to use that image.
  */
 async function localImages(record: ApplicationRecord | undefined, programs: Programs): Promise<Map<string, string>> {
   const images = new Map<string, string>()

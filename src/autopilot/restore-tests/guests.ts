@@ -111,8 +111,8 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
 }
 
 /**
- * True if the previous restore test found no failed systemd units. Any unit that fails in the current test is then a
- * new failure. Used when the original guest cannot be inspected for comparison.
+ * True if the previous restore test found no failed systemd units. This serves as the baseline when the original guest
+ * cannot be asked which units normally fail.
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
@@ -123,7 +123,8 @@ function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
 /**
  * Runs check scripts inside the test guest, and returns the names of those that passed. A script fails if it prints
  * anything.
- * @param mayUnitsFail true if failed systemd units prove nothing, because the original guest may have them too
+ * @param mayUnitsFail if true, failed systemd units only make the test inconclusive, because they might fail in the
+ * original guest too
  */
 async function runChecks(
   guest: TestGuest,

@@ -94,13 +94,13 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // In a restore test, one container provides the network namespace that the others share. It must keep running, so it
-  // cannot be a one-off job. Jobs that it depends on run before the namespace exists, so they get no network.
+  // Choose the container whose network namespace the other test containers will join. It must start first and keep
+  // running. It may depend only on one-off jobs, which then run before it, without a network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
-  // Prefer a service that others depend on, such as a database, to provide the shared network namespace. It is the
-  // least likely to restart.
+  // All test containers join the network namespace of one container. Prefer one that others depend on, such as a
+  // database, because it is the least likely to restart.
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
   if (owner === undefined)
@@ -149,7 +149,7 @@ function restricted({config, image, mounts, tmpfs}: TestService): Fields {
     cpus: cpus > 0 ? Math.min(cpus, os.availableParallelism()) : undefined,
     mem_limit: config['mem_limit'] ?? limits['memory'],
     pids_limit: config['pids_limit'] ?? limits['pids'],
-    // Restart on failure, because many containers exit until their database answers.
+    // Many containers crash if their database is not ready yet, so let Docker restart them.
     restart: hasRestartPolicy(config) ? 'on-failure' : 'no',
     // Log to a file, because this machine's default logging driver may send the output elsewhere.
     logging: {driver: 'json-file', options: {'max-size': '10m'}},
@@ -184,8 +184,8 @@ function portConflict(services: readonly TestService[]): string | undefined {
   const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
   const users = new Map<number, string>()
   for (const service of services.filter(({isJob}) => !isJob)) {
-    // A worker or cron container often uses the same image as the application's server, but does not listen on the
-    // image's ports. Do not count that as a port conflict.
+    // Worker and cron containers often run the server's image with a different command. They do not listen on the ports
+    // that the image exposes, so ignore those ports.
     const isWorker =
       hasOwnCommand(service) && services.some((other) => other.image === service.image && !hasOwnCommand(other))
     const published = portsOf(service.config).map(([, inside]) => inside)

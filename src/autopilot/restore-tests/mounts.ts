@@ -38,8 +38,9 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // If a mounted folder lies inside a writable mount, a test container could replace the folder with a symbolic link
-    // to any host path. To prevent that, mount a hard-linked copy of the folder from outside the writable mount.
+    // Nested mounts are dangerous: a test container that can write to /a could replace /a/b with a symbolic link.
+    // Mounting /a/b would then expose any host path. So mount a copy of /a/b (made with hard links) that lies outside
+    // /a.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -66,7 +67,8 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Do not mount a restored database directory if a more specific mount of the container covers its path.
+      // Skip a database directory that a nested mount hides. For example, a mount at `/data/db` hides the `db` folder
+      // of the mount at `/data`.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
     if (found.length === 0) warn(`${service.name} is tested without ${source}, which is not in the backup`)

@@ -170,8 +170,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // Use the original container definitions to distinguish long-running servers from one-off jobs. The restore test
-  // changes the ports and restart policies of its own containers, so those would be misleading.
+  // A one-off job may exit, but a server must keep running. Tell them apart by the original containers' ports and
+  // restart policies, because the restore test changes both in its own containers.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(

@@ -99,8 +99,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // Which backup is tested depends on the number of recorded restore tests. A real test is recorded before it chooses
-    // a backup, so the preview adds one to make the same choice.
+    // Every few restore tests, a backup copy is tested instead of the primary backup. To predict that choice, pass the
+    // sequence number of the next test.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
@@ -192,8 +192,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 }
 
 /**
- * True if a restore test could not run for a reason other than an outage. Outages are handled separately, by retrying
- * the test.
+ * True if a restore test could not be carried out. Excludes unreachable hosts, because the test is simply retried in
+ * that case.
  */
 function isObstacle(failed: Failure): boolean {
   return isNotTestable(failed) && !isUnreachableFailure(failed)

@@ -7,8 +7,8 @@ import {isUnreachableFailure} from '../settings/run.js'
 import type {Step} from '../state/state.js'
 
 /**
- * If a step of a run failed because of an outage, returns the alert for that outage. This covers outages of the cluster
- * API, a node or a required service, and loss of quorum.
+ * Returns an alert about the outage that made a job step fail, if there was one. An outage means lost quorum, or that
+ * the cluster API, a node or a required service is down.
  */
 export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, kind, message, node, reason} = result
@@ -25,9 +25,8 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the name of the outage that caused a step of a run to fail, such as `node pve2`. It first looks at the step's
- * error. If that is a connection error, or the outcome is unknown, it also looks at the health checks of the step's
- * service and storage. Other errors, such as a full disk, are never blamed on a failed health check.
+ * Returns the outage that made a job step fail, such as `node pve2`. The step's error may name the outage. If it does
+ * not, the latest health checks are consulted, but only after a connection error or an unknown outcome.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined

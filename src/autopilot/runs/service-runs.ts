@@ -50,8 +50,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   /** True if steps that failed only because a host or storage was unreachable are retried later. */
   protected readonly retriesMissedSteps: boolean = false
   /**
-   * If true, a job step that is skipped during an outage sends no alert. Instead, an alert is sent when the job's last
-   * success becomes too old.
+   * If true, no alert is sent when an outage makes the job skip a service. Backups use this, because they have their
+   * own alert for being overdue.
    */
   protected readonly alertsByAge: boolean = false
   /** If true, the job stops at the first service or node that fails. */
@@ -81,8 +81,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // A new scheduled run cancels the pending retries of earlier runs. If a cancelled retry was waiting for a locked
-      // service, the user has not been told about the delay yet, so send that alert now.
+      // A new scheduled run replaces the pending retries of earlier runs. Jobs that were postponed because their
+      // service was busy have not raised an alert yet, so report them as missed now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -132,8 +132,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
       const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
-      // Send the "reachable again" alert from this job, because monitoring may be off or may not have noticed yet that
-      // the outage is over.
+      // A job that was missed during an outage has now succeeded, so announce that the outage is over. Monitoring may
+      // be off, or may not have noticed yet.
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
@@ -221,8 +221,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // The job step failed to start. Record this failure only if the step is new, because a partly finished step must
-      // stay resumable. If another process is executing the same run, let that process record the result.
+      // Record that the step could not start, with two exceptions. A partly finished step must stay resumable. And if
+      // another process is executing this same run, that process records the result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -233,7 +233,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return ok(before.result as T)
     }
 
-    // This step is already marked as failed, because a newer run has taken over its work.
+    // A newer run has replaced this step and marked it as failed, so do not resume it.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
       return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))

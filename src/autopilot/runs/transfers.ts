@@ -71,7 +71,7 @@ export class Transfers {
         if (isCurrent && isAlive(holder)) return parseList<TransferStatus>(fs.readFileSync(file, 'utf8'))
         fs.rmSync(file)
       } catch {
-        // The progress file was deleted because its transfer just ended.
+        // A transfer deletes its progress file when it ends, so the file may already be gone.
       }
 
       return []

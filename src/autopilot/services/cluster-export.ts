@@ -21,8 +21,8 @@ const RESTORED_FILES: ServiceFiles = {
 }
 
 /**
- * The internal service type for the recovery bundle, which includes the cluster configuration as resource files. Config
- * files cannot use this type.
+ * The internal service type under which the recovery bundle (the autopilot's and the cluster's configuration) is backed
+ * up. Config files cannot use this type.
  */
 export const clusterExport: ServiceKind = {
   type: CLUSTER_EXPORT,

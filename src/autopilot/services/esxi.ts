@@ -32,7 +32,7 @@ export const esxi: ServiceKind = {
   withoutFiles: 'to back up files, add a second service of type generic',
   read: ({esxi: vm}: Pick<ServiceSettings, 'esxi'>) => (vm === undefined ? {} : {esxi: vm}),
   missing({update}) {
-    // Require `update.host`, because the update would otherwise be installed on this machine instead of the VM.
+    // Updates need the VM's SSH address in `update.host`. Without it, they would run on the autopilot's own machine.
     const {host, strategy} = Object(update) as Fields
     return update === undefined || host !== undefined || strategy === 'plugin'
       ? []

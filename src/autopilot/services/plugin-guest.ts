@@ -27,7 +27,7 @@ export const pluginGuest: ServiceKind = {
     ...defined({runsOn: runsOn as string | undefined}),
   }),
   missing({update}) {
-    // Require `update.host`, because the update would otherwise be installed on this machine instead of the guest.
+    // Updates need the guest's SSH address in `update.host`. Without it, they would run on the autopilot's own machine.
     const {host, strategy} = Object(update) as Fields
     return update === undefined || host !== undefined || strategy === 'plugin'
       ? []

@@ -11,10 +11,10 @@ import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest
 const MAX_TASKS = 1000
 
 /**
- * Filters out the temporary guests of restore tests, including those of other homelab installations. If in doubt,
- * treats a guest as real, because any Proxmox user could give a real guest the tags and name of a test guest.
+ * Filters out the temporary guests of restore tests, including those of other homelab installations. Tags and names are
+ * no proof, because other Proxmox users can set them. In case of doubt, a guest stays in the list.
  * @param vmids the range that this installation reserves for test guests
- * @param backedUp guests that already have backups, which are never treated as test guests
+ * @param backedUp guests that already have backups, which always stay in the list
  */
 export async function withoutTestGuests(
   pve: Pve,
@@ -33,9 +33,9 @@ export async function withoutTestGuests(
     if (read.isErr()) return isReserved && known.length === 0 && (isTagged || guest.status === 'unknown')
     const config = read.value
     if (known.some(({identity}) => !identity || identity === identityOf(type, config))) return false
-    // Treat a guest without disks as a test guest if it is being created or has a VMID reserved for restore tests. Its
-    // tags cannot be checked, because Proxmox adds tags and disks at the end of a restore. Without disks, there is
-    // nothing to back up anyway.
+    // While a restore test is still creating its guest, the guest has no tags or disks yet. Recognize it by its
+    // `create` lock or its reserved VMID. A false match is harmless, because a guest without disks has nothing to back
+    // up.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     return isTagged && !isOnline(config) && (isReserved || (await wasRestored(pve, guest)))
@@ -47,8 +47,8 @@ export async function withoutTestGuests(
 }
 
 /**
- * True if the node's task history shows a restore to this VMID, which confirms that the guest came from a restore test.
- * The tag that marks test guests is not enough, because a user with few privileges could add it to a real guest.
+ * True if the node's task history shows a restore to this VMID. Used to confirm that a guest tagged as a restore test
+ * really is one, because even a low-privileged user could put that tag on a real guest.
  */
 async function wasRestored(pve: Pve, {node, type, vmid}: Guest): Promise<boolean> {
   const query = {nodes: [node], guest: String(vmid), type: RESTORE_TASKS[type], states: [], limit: MAX_TASKS}

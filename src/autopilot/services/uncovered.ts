@@ -122,8 +122,8 @@ function coveredBy(
       if (read.isErr() && read.error.kind === 'not-found') continue
       const application = yield* read
       containers.push(...application.containers)
-      // A mount that a service excludes does not count as backed up. For example, a file manager may mount and exclude
-      // the data of all other applications, and that data still needs its own backup.
+      // Do not count a service's excluded mounts as backed up. For example, a file manager may mount all other
+      // applications' data, but leave it out of its own backup.
       const sources = application.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
       paths.push(...sources.filter((source) => service.excludedMounts?.includes(source) !== true))
       paths.push(...(yield* await readVolumes(application, programs)).map(({path}) => path))

@@ -5,19 +5,20 @@ export interface Component {
   /** Name of the component, such as `scsi0` or `/srv/photos`. */
   readonly name: string
   /**
-   * Number of files in the component. This and `sizeBytes` are filled in after the backup, by counting the stored
-   * files.
+   * Number of files in this part of the backup. Like `sizeBytes`, it is computed from the stored files after the
+   * backup.
    */
   readonly files?: number
   readonly sizeBytes?: number
   /**
-   * The paths in the backup that belong to the component, if they differ from its name. Examples are the target of a
-   * symlink and a dump file with a date in its name.
+   * The actual paths in the backup, if they differ from `name`. For example, `name` may be a symlink, or a pattern that
+   * matches dated dump files.
    */
   readonly paths?: readonly string[]
   /**
-   * An ID for detecting that the component's disk was unmounted or replaced. For a directory, it is the inode and
-   * creation time. For a guest disk, it is the guest's UUID, or its MAC addresses separated by spaces.
+   * An ID that changes if the directory or disk is replaced or unmounted.
+   * - Directory: its inode and creation time.
+   * - Guest disk: the guest's UUID, or its MAC addresses separated by spaces.
    */
   readonly identity?: string
   /**
@@ -36,22 +37,25 @@ export interface Component {
    * dump file.
    */
   readonly dump?: DumpRecord
-  /** Why the component is not in the backup. */
+  /** Why this disk, volume, path or database is not in the backup. */
   readonly leftOut?: string
-  /** Set if the autopilot leaves the component out of backups by design, so that the user gets no warning about it. */
+  /** Set if this disk, path or database is left out of backups on purpose. The user then gets no warning about it. */
   readonly isIntended?: true
-  /** Why the component cannot be restored from this backup: its disk was not mounted, or a dump is empty or stale. */
+  /**
+   * Why this path or database cannot be restored from the backup: its disk was not mounted, or its dump is empty or
+   * stale.
+   */
   readonly problem?: string
-  /** How to include the component in the next backup, or how to solve its problem. */
+  /** Advice for the user on how to get this disk, path or database backed up correctly. */
   readonly remedy?: string
 }
 
 /**
- * Tracks how regularly the user's pre-backup hook rewrites a database dump. If the hook usually rewrites it, an
- * unchanged dump is reported as a problem. Both counters, `writes` and `streak`, are capped at 2.
+ * The history of a database dump that the user's pre-backup hook writes. It is used to alert the user if the hook stops
+ * refreshing the dump. `writes` and `streak` stop counting at 2.
  */
 export interface DumpRecord {
-  /** Number of backups for which the pre-backup hook has written this dump file. */
+  /** How many times the pre-backup hook has written this dump file, not necessarily in a row. */
   readonly writes: number
   /**
    * Number of consecutive backups for which the pre-backup hook has rewritten this dump file. Once it reaches 2, every
@@ -64,7 +68,7 @@ export interface DumpRecord {
   readonly format?: string
 }
 
-/** Returns a sentence that explains why a component is not in a backup and how to include it. */
+/** Returns a sentence that explains why a disk, volume, path or database is not in a backup, and how to include it. */
 export function leftOutText({leftOut, name, remedy}: Component): string {
   return `${name} is not in the backup: ${leftOut}${remedy === undefined ? '' : `. To include it: ${remedy}`}`
 }

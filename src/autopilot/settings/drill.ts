@@ -76,12 +76,12 @@ export function isManual(step: string): boolean {
   return step.includes(' ')
 }
 
-/** The result of one drill step. */
+/** The result of one step of a disaster recovery drill. */
 export interface DrillRow {
   readonly step: string
   readonly outcome: 'failed' | 'ok' | 'open'
   readonly seconds?: number
-  /** Duration of each phase of the drill step, in seconds. */
+  /** How long each phase of this step took, in seconds. */
   readonly phases?: Readonly<Record<string, number>>
   /** The note that the user entered for the step, or the error if the step failed. */
   readonly finding?: string
@@ -103,7 +103,7 @@ export function isTooSlow({seconds, targetSeconds = Number.POSITIVE_INFINITY}: D
 const OUTCOMES = {failed: '**failed**', ok: 'ok', open: 'not done'} as const
 
 /**
- * Returns the report of a drill in Markdown.
+ * Returns the Markdown report of a disaster recovery drill.
  * @param time formatted time of the drill
  */
 export function drillText(report: DrillReport, time: string): string {

@@ -29,7 +29,7 @@ export const ownPlugin = optional(
   pluginName,
   'File name of a plugin in the `plugins.d` folder. Default: the `plugin` of the service.',
 )
-/** Config keys that can accompany the `plugin` key in the same section. */
+/** The config keys that are available wherever a plugin is configured. */
 export const pluginKeys = {
   options: optional(z.record(z.string(), z.unknown()), 'Settings that the autopilot passes to the plugin unchanged.'),
   timeout: optional(
@@ -51,7 +51,8 @@ export function commandArguments(command: string | readonly string[]): readonly 
 export const SECRET_SOURCES = ['command', 'file', 'env'] as const
 
 /**
- * Returns the config keys for a secret: one for the literal value, and one each for a command, a file and a variable.
+ * Returns the four config keys that can supply a secret, such as `password`, `password_command`, `password_file` and
+ * `password_env`.
  */
 export function secretKeys<K extends string>(name: K, description: string) {
   return {

@@ -59,8 +59,8 @@ export interface HealthChange {
 }
 
 /**
- * True if a health check result from time `at` is older than the stored result. A stored result that is dated in the
- * future never counts as newer, because it came from a wrong clock.
+ * True if a health check result from time `at` is older than the stored result. False if the stored result is dated in
+ * the future, which means that a clock was wrong.
  */
 export function isOlder(at: number, known: Pick<Health, 'checkedAt'> | undefined, now: number): boolean {
   return known !== undefined && at < known.checkedAt && known.checkedAt <= now + CLOCK_TOLERANCE_MS

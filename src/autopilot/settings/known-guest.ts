@@ -13,8 +13,8 @@ export interface KnownGuest extends SelectedGuest {
   /** Name of the service. It stays the same when the guest is renamed, because its backups are stored under this name. */
   readonly service: string
   /**
-   * The name under which the config file listed this guest at the last refresh of the guest list. It takes precedence
-   * over the automatically chosen service name.
+   * The service name that the user gave this guest in the config file, as of the last cluster scan. It overrides the
+   * generated name.
    */
   readonly listedAs?: string
   /**
@@ -83,9 +83,8 @@ export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): b
 type Candidate = Omit<KnownGuest, 'service'> & {readonly service?: string}
 
 /**
- * Returns the guest of each service in the config file, by service name. Each service gets at most one guest, so that a
- * second guest with the same name cannot silently replace the first. A service is omitted if its guest does not exist,
- * or if several guests share its name and none was matched before.
+ * Maps the name of each service in the config file to its guest. If several guests have the same name, the service
+ * keeps the one it had before, so that another cannot silently replace it. Services with no clear match are omitted.
  */
 export function listedGuests<G extends Candidate>(
   guests: readonly G[],
@@ -178,14 +177,14 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
-    // Two guests without a name count as different guests if their unique IDs differ.
+    // Two unnamed guests would match by name, so reject the match if their unique IDs differ.
     entry.name === guest.name && (guest.name !== undefined || identity === '' || !entry.identity)
   const rank = ({isGone, service}: KnownGuest): number =>
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // If no stored record has this guest's unique ID, match by name. Take only the first record with that name. The other
-  // records might belong to deleted guests, whose backups must stay accessible.
+  // No stored record has this guest's unique ID, so use the first one with its name. Leave any further matches alone:
+  // they may describe deleted guests, and are needed to find those guests' backups.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
@@ -203,8 +202,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // Do not rename a guest's service just because a non-guest service in the config file has the same name. That
-    // conflict is reported as an error when the config file is loaded.
+    // If the name clashes with a service that is not a guest, the guest keeps the name. Loading the config file then
+    // reports the clash as an error.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])

@@ -12,8 +12,8 @@ export interface Limitation {
 }
 
 /**
- * True if a scheduled job of the service needs a feature that the host lacks. The features for starting, stopping and
- * restoring are ignored, because those actions are never scheduled.
+ * True if a feature that the host lacks prevents the service's scheduled backups, restore tests or updates. Manual
+ * actions, such as restores, are not considered.
  */
 export function blocksJob(
   {feature}: Limitation,

@@ -4,13 +4,13 @@ import type {BackupSettings, ServiceSettings} from './settings.js'
 
 /** The physical location of a service or destination, used to work out which backups survive a disaster. */
 export interface Location {
-  /** The machines, storages and sites whose loss would also destroy this location. */
+  /** The machines, storages and sites that the data depends on. If any one of them is lost, so is the data. */
   readonly with: readonly string[]
   /** True if the location is off-site, and so survives the loss of everything at home. */
   readonly isElsewhere: boolean
 }
 
-/** The location name of the machine that runs the autopilot. */
+/** The name that disaster scenarios use for the machine that runs the autopilot. */
 export const THIS_MACHINE = 'this-computer'
 export const HOME = 'home'
 /** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */

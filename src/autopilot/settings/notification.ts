@@ -69,8 +69,8 @@ export function kindOfEvent(event: NotificationEvent): EventKind {
 }
 
 /**
- * True if an event reports a problem or a recovery. Notification channels subscribe to these events under the group
- * name `failure`.
+ * True for the events that a channel with `on: failure` receives: all problems, and the message that a service is back
+ * up.
  */
 export function isFailureEvent(event: NotificationEvent): boolean {
   return EVENTS[event].severity !== 'info' || event === 'service_recovered'

@@ -30,10 +30,7 @@ export interface StorageLayout {
  * the same `host`.
  */
 export interface Platform extends StorageLayout {
-  /**
-   * The type of the NAS system, such as `unraid`. `server` is the name under which the config file lists the NAS as a
-   * service.
-   */
+  /** `type` is the NAS's operating system, such as `unraid`. `server` is the NAS's service name in the config file. */
   readonly type: string
   readonly server: string
 }

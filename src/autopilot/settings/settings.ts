@@ -148,7 +148,7 @@ export interface MonitoringSettings {
   readonly intervalMs: number
   readonly failureThreshold: number
   readonly successThreshold: number
-  /** Checks for the internet connection, which counts as up if any of them succeeds. */
+  /** The health checks that test the internet connection. It counts as up if any of them passes. */
   readonly uplink: readonly HealthCheck[]
   readonly maintenance: readonly MaintenanceWindow[]
 }
@@ -164,7 +164,7 @@ export interface BackupSettings {
   readonly schedule: string
   /** Name of the Proxmox storage for backups of guests. */
   readonly storage?: string
-  /** Proxmox Backup Server for backups of guests. */
+  /** The Proxmox Backup Server and datastore that guests are backed up to. */
   readonly server?: {readonly server: string; readonly datastore: string}
   /** Path of the storage for backups of guests. A different path can be set for each node. */
   readonly path?: string
@@ -268,7 +268,7 @@ export const DEPLOY_DEFAULTS = {
 export interface AutopilotSettings {
   readonly file: string
   /**
-   * The saved copy of the config folder that the user has approved. If set, files and plugins must be read from this
+   * A copy of the config folder, made when the user marked it as trusted. If set, read files and plugins from this
    * copy, because the originals may have changed since.
    */
   readonly approved?: ApprovedProject
@@ -354,8 +354,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // Append a suffix to the name of a deleted guest, so that it cannot match a new guest with the same VMID or name. The
-  // suffix contains a space, which guest names cannot have.
+  // A new guest may reuse a deleted guest's name or VMID. So look the deleted guest up as `NAME (deleted)`, which never
+  // matches, because guest names cannot contain spaces.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

@@ -68,8 +68,8 @@ export function targetsOf(settings: Destinations, service: ServiceSettings): Tar
 }
 
 /**
- * Returns the service's destinations that are listed before the given one. Callers compare them with the given
- * destination, and refuse it if it points to the same storage.
+ * Returns a service's backup destinations that come before the given one. Used to detect a destination that points to
+ * the same storage as an earlier one.
  */
 export function targetsBefore(settings: Destinations, target: Target): Target[] {
   const targets = targetsOf(settings, target.service)
@@ -96,8 +96,8 @@ export function isSharedDestination({details}: Failure): boolean {
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
   if (service.name === CLUSTER_EXPORT) return storesFiles(backup)
-  // A sync job copies only from the default Proxmox Backup Server, so it misses guests that have their own `storage`
-  // setting.
+  // This destination is filled by a Proxmox Backup Server sync job, which copies from the default backup storage. It
+  // never receives guests that are backed up to another `storage`.
   if (isSynced && service.storage !== undefined) return false
   // A Proxmox storage can only hold backups of the guests in its cluster.
   return (services?.includes(service.name) ?? true) && (storesFiles(backup) || isInCluster(service))

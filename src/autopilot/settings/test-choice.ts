@@ -4,7 +4,9 @@ export type Priority = (typeof PRIORITIES)[number]
 export interface TestCandidate {
   readonly name: string
   readonly priority: Priority
-  /** The rounds of restore tests that included this service, oldest first. Rounds are numbered from 0. */
+  /**
+   * Restore tests run in rounds, numbered from 0. These are the rounds in which this service was tested, oldest first.
+   */
   readonly rounds: readonly number[]
 }
 
@@ -14,9 +16,9 @@ const WEIGHTS: Readonly<Record<Priority, number>> = {high: 2, normal: 1, low: 1}
 const REMEMBERED = 8
 
 /**
- * Chooses the services for a round of restore tests. Untested services come first, and the others rotate according to
- * their priority. With n services and k tests per round, every service gets its first test within n/k rounds (rounded
- * up). After that, it waits at most twice as long between tests.
+ * Chooses the services for a round of restore tests. Untested services come first. The others take turns, and those
+ * with high priority are tested more often. For example, with 10 services and 2 tests per round, each is first tested
+ * within 5 rounds, and then at least every 10 rounds.
  */
 export function chooseForTest(candidates: readonly TestCandidate[], count: number, round: number): string[] {
   const perRound = Math.min(Math.max(1, count), candidates.length)

@@ -30,9 +30,9 @@ function addressOf(backup: BackupSettings): string | undefined {
 }
 
 /**
- * Returns the backup destination folders to exclude, so that a backup never contains other backups. This includes paths
- * that reach them through symbolic links. If a destination also holds files of the service, only the subfolder with
- * that service's backups is excluded. Fails with `config-invalid` if the service's files are in that subfolder.
+ * Returns the folders to exclude so that a backup never contains other backups, even through symbolic links. Normally,
+ * each destination folder is excluded whole. If the service's own data is inside one, only `DESTINATION/SERVICE` is
+ * excluded. Fails with `config-invalid` if the data is inside that subfolder.
  */
 export function excludedFolders(
   {name}: Pick<ServiceSettings, 'name'>,
@@ -49,8 +49,8 @@ export function excludedFolders(
 }
 
 /**
- * Returns the paths under which a local file is reachable: its own path, and those through any symbolic link listed in
- * `paths`.
+ * Returns a local file's path and its aliases through the symlinks in `paths`. For example, if `/data` links to
+ * `/mnt/a`, then `/mnt/a/x` is also `/data/x`.
  */
 export function namesOf(file: string, paths: readonly string[]): string[] {
   const real = realPath(file)

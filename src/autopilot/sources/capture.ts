@@ -77,8 +77,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const hasHook = startedAt !== undefined
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
-      // If two components of the backup have the same name, keep the later entry, which is more specific. For example,
-      // if the user lists the signing key as a path to back up, the entry that marks it as excluded wins.
+      // A path can be in several of these lists, and its last entry wins. For example, the signing key is recorded as
+      // excluded even if the user listed it as a path to back up.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
@@ -119,9 +119,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 }
 
 /**
- * Merges the list of backed-up paths with the list of databases. A path that contains a database is allowed to be
- * empty, because the backup stores a dump instead of the database files. This does not hide the loss of that path's
- * disk, which is reported as a missing database.
+ * Merges the lists of backed-up paths and databases. A folder with a database may be empty in the backup, because a
+ * dump is stored instead of its files. If the folder really is empty, the user still gets an alert about the missing
+ * database.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

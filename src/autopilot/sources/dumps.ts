@@ -31,9 +31,9 @@ const PRINT = String.raw`-type f -printf '%T@ %s %D:%i %p\0' 2>/dev/null; true`
 /** Shell command that prints the files that match the `find` expression in its arguments. */
 const FIND = `find "$@" ${PRINT}`
 /**
- * Shell script that finds dumps that a hook may have written to the wrong folder. It prints recent files in the hook's
- * working directory, in the home folder, and in the paths given as further arguments.
- * $0: the working directory, or a file in it, $1: minimum modification time
+ * Shell script that looks for database dumps that a hook wrote to the wrong folder. It prints the recent files in $HOME
+ * and in the given folders.
+ * $0: the hook's working directory (or a file in it), $1: earliest modification time, other arguments: more folders
  */
 const FIND_MISPLACED = `cd "$0" 2>/dev/null || cd "\${0%/*}"; since=$1; shift
 find "$(pwd -P)" "$HOME" "$@" -maxdepth 1 -newermt "@$since" -size +0 ${PRINT}`
@@ -47,7 +47,7 @@ find "$@" -maxdepth 0 ${PRINT}`
 
 /** On Linux, file timestamps can lag behind the system clock by up to this many seconds. */
 const TICK_SECONDS = 0.01
-/** How far a file server's clock is allowed to lag when checking that a database dump was rewritten for this backup. */
+/** A fresh database dump looks old if the file server's clock is behind. This much clock skew is tolerated. */
 const CLOCK_TOLERANCE_SECONDS = 60
 /**
  * Maximum number of possible dump files to examine. A hook may write thousands, and examining each one starts several
@@ -149,8 +149,8 @@ export function dumpComponents(
   }
 
   /**
-   * Checks database dump files for damage. A file that looks damaged but is still being written is assumed not to be a
-   * dump, unless earlier backups show that it is one.
+   * Checks possible database dumps for damage. A file that is still being written is ignored instead of reported as
+   * damaged, unless it is a known dump from earlier backups.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -174,9 +174,9 @@ export function dumpComponents(
   }
 
   /**
-   * Finds database dumps that a pre-backup hook wrote outside the backed-up paths, probably by mistake. If the backup
-   * already contains a dump, new dumps outside it are ignored, because they are probably temporary files. Dumps that
-   * were reported before are still returned.
+   * Finds database dumps that a pre-backup hook wrote outside the backed-up paths, probably by mistake.
+   * @param hasDump true if the backup does contain a dump. Other dumps are then probably temporary files, so only those
+   * reported before are returned.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -235,16 +235,16 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
   const sharedName = ({name}: Dump): string => `${posix.dirname(name)}/*${posix.extname(name)}`
   return dumps.map((dump) => {
     const siblings = dumps.filter((other) => sharedName(other) === sharedName(dump))
-    // Group dump files only if they have an extension. A group is named by a pattern such as `*.sql`, and a plain `*`
-    // would match every file in the folder.
+    // If a folder has many dumps, track them under one pattern such as `*.sql`. Skip files without an extension,
+    // because `*` would match everything in the folder.
     const isShared = siblings.length > MAX_DUMPS_PER_FOLDER && posix.extname(dump.name) !== ''
     return isShared && dump.known === undefined ? {...dump, name: sharedName(dump)} : dump
   })
 }
 
 /**
- * Marks a dump file as required, so that an alert is sent if it disappears. Used if the dump file itself is one of the
- * backed-up paths.
+ * Marks a dump file as required, so that its disappearance causes an alert. Used when the file is backed up directly,
+ * not as part of a folder.
  */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component

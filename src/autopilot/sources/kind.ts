@@ -12,8 +12,8 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The backed-up paths that the restore skips with a warning. Their subpaths are still restored if they are listed in
-   * `roots`.
+   * The paths in the backup that are not restored; the user gets a warning instead. A path in `roots` is restored even
+   * if it is inside one of these.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
@@ -45,8 +45,8 @@ export interface ServiceFiles {
   /** Returns warnings about data of the service that its file backup may miss. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /**
-   * True if restic may read the service's auto-detected paths directly from disk, instead of from a tar stream. Paths
-   * from the `backup_paths` setting may always be read directly.
+   * True if restic may read the service's files directly from disk instead of from a tar stream. This matters only for
+   * auto-detected paths: for those in `backup_paths`, it is always allowed.
    */
   readonly allowsDirectRead?: boolean
   /**

@@ -57,8 +57,8 @@ export function leftOutComponents(
       .map(({name}) => name)
       .filter((name) => isOutside(name))
     const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
-    // Check where symbolic links point only if the user listed the paths to back up. In auto-detected paths, such as
-    // Docker volumes, a link might only make sense inside a container.
+    // Report symbolic links that point outside the backup, but only for paths that the user configured. Links in
+    // auto-detected Docker volumes may refer to paths inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
     const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))

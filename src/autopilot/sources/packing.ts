@@ -16,8 +16,8 @@ import {tarStream} from './tar-stream.js'
 export interface Overlay {
   readonly folder: string
   /**
-   * The paths of the temporary copies and dumps to add to the backup. Each replaces the original at that path. The
-   * paths must not be nested, and exclude patterns do not apply to them.
+   * The paths of the temporary files, as they will appear in the backup. Each is stored instead of the real file at
+   * that path, even if an exclude pattern matches. No path may lie inside another.
    */
   readonly paths: readonly string[]
   /**
@@ -36,8 +36,8 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 }
 
 /**
- * Prepares a service's files for a backup destination to read, either as a tar stream or, where possible, one by one.
- * Databases are replaced by their temporary copies. No file is read yet.
+ * Returns the object through which a destination reads a service's files: as a tar stream or, where possible, one by
+ * one. It supplies dumps or copies in place of live database files. This call itself reads nothing.
  */
 export function payloadOf(
   service: ServiceSettings,
@@ -55,8 +55,8 @@ export function payloadOf(
 
   const packed = {...originals, host: service.host, staged}
   const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
-  // Let restic read the files directly only if no file has to be swapped for a temporary copy. restic can add a
-  // top-level folder to a snapshot, but cannot substitute individual files.
+  // Some backups store a temporary copy in place of a live file, such as a database. restic cannot make that
+  // substitution, so it must not read the files directly then. It can only add the top-level metadata folder.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
   const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
   return {

@@ -64,8 +64,9 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // A symbolic link's target is backed up too, but its files are tracked under the link's name. So do not alert if
-      // the target drops out of later backups: the link may just point elsewhere now.
+      // Detect a path that is backed up only because a symbolic link points to it. If it is missing from a later
+      // backup, the link may just have changed, so no alert is needed. Lost files are still reported under the link's
+      // path.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)

@@ -10,19 +10,19 @@ import type {ServiceFiles} from './kind.js'
 import {mirrorFolder} from './temporary.js'
 
 /**
- * Shell script that searches the files to back up for symbolic links and backup signing keys. It prints each link's
- * target, and each key's path with the prefix `key`. It also finds this installation's key behind hard links and bind
- * mounts.
- * $0: path pattern of keys, $1: this installation's key if it is on that host, other arguments: passed to `find`
+ * Shell script that scans the files to back up. It prints the target of each symbolic link, and `key PATH` for each
+ * backup signing key.
+ * $0: path pattern that matches signing keys
+ * $1: path of our own key on this host, if any, to detect hard links and bind mounts to it
+ * Other arguments are passed to `find`.
  */
 const SCAN = `key=$1; shift
 if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
- * Path patterns that match backup signing keys, so that backups can exclude them. Remote hosts are searched too,
- * because a "remote" host might really be this machine. The remote pattern is broader, because the config folder's name
- * there is unknown.
+ * Path patterns for finding backup signing keys, which must stay out of backups. SSH hosts are searched too, in case
+ * one is really this machine. Their pattern accepts any name for the config folder, because the name is unknown there.
  */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'

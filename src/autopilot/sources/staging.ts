@@ -21,8 +21,8 @@ import {discardFolder, emptyFolder} from './temporary.js'
 const MAX_FIXED_ENTRIES = 20
 
 /**
- * Backs up a service, such as a plugin, that exports its files into a temporary folder. Each top-level file or folder
- * is tracked separately.
+ * Backs up a service that exports its own data, such as a plugin. `write` fills a temporary folder, and `use` stores
+ * the folder's contents.
  * Fails with `task-failed` if the files cannot be read. Also passes on the failures of `emptyFolder`, `write` and
  * `use`.
  */

@@ -11,10 +11,7 @@ import {selectFiles} from './selection.js'
 /** Matches a line of `tar --verbose`: `-rw-r--r-- root/root 42 2026-01-31 03:30:00.123456789 ./etc/hosts` */
 const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* +(\.\/.+)$/
 const LISTING = ['--verbose', '--verbose', '--full-time', '--utc', '--quoting-style=escape']
-/**
- * A backup's size is estimated from a sample of its files. This is the number of evenly spaced positions in the file
- * list at which consecutive files are sampled.
- */
+/** To estimate a backup's size, files are sampled at this many evenly spaced points in the data. */
 const SAMPLE_RUNS = 16
 
 interface ListedFile extends SurveyedFile {

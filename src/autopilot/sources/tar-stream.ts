@@ -9,8 +9,8 @@ import {metered} from '../programs/progress.js'
 import {ArchiveEnd, TAR_ACCEPTED} from '../programs/tar.js'
 
 /**
- * The tar option that sorts files by name, so that the archive is reproducible. GNU tar before 1.28 rejects it, and is
- * then run again without it. The files then come in directory order, which rarely changes.
+ * The tar option that sorts files by name, so that the archive is reproducible. GNU tar before 1.28 lacks it. We then
+ * fall back to the filesystem's order, which rarely changes.
  */
 const SORTED = '--sort=name'
 

@@ -31,8 +31,8 @@ export function missingDisks(fstab: string, mounts: string): string[] {
 }
 
 /**
- * Filesystem types that count as disks or network shares, such as ZFS. They need this list because their mount source
- * is an arbitrary name, instead of a device path or network address.
+ * Most disks and network shares are recognized by their mount source, such as `/dev/sda1` or `nas:/data`. These
+ * filesystems are recognized by type instead, because their source can be any name.
  */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
@@ -100,8 +100,9 @@ const GROWTH = 1.1
 const MIN_FREE_SHARE = 0.05
 
 /**
- * Returns a warning if the next backups will not fit into a folder, and undefined if they will.
- * @param newest the newest archives, without their suffixes; undefined for a restic repository
+ * Returns a warning if the next backups will not fit into a folder.
+ * @param newest paths of the latest archives without file extensions, used to estimate the space needed; undefined for
+ * a restic repository
  */
 export function lowSpaceProblem(root: string, newest: readonly string[] | undefined): string | undefined {
   try {
@@ -114,7 +115,7 @@ export function lowSpaceProblem(root: string, newest: readonly string[] | undefi
       ? undefined
       : `almost full: ${formatSize(free)} are free, and the last backups took ${formatSize(needed)}`
   } catch {
-    // The free space check ignores a missing backup folder, because the next backup reports it.
+    // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.
     return undefined
   }
 }

@@ -4,8 +4,8 @@ const RECEIPT = `json_patch('{}', json_object(
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
 /**
- * SQL that migrates a backup's old verification status to a list of check results. A backup that was modified after its
- * verification (marked by an empty `trace` column) gets an empty list, so that it is verified again.
+ * SQL that converts a backup's old status columns to a list of verification results. An empty `trace` column meant
+ * "modified since verification". Such a backup gets no results, so it is verified again.
  */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(
@@ -15,8 +15,8 @@ const OBSERVATIONS = `case
     'kind', 'read', 'at', checked_at, 'sizeBytes', size_bytes, 'checksum', checksum, 'fingerprint', trace))) end`
 
 /**
- * SQL that fills in a backup's storage address during the migration. For a Proxmox backup, it is taken from the volume
- * ID. Other backups get their exact address at the next scan of their destination.
+ * SQL expression for where a migrated backup is stored. A Proxmox volume ID contains the storage name. Other backups
+ * get the service's last known location, which the next scan corrects.
  */
 const ADDRESS = `case
   when id glob '*:backup/*' then 'storage ' || substr(id, 1, instr(id, ':') - 1)

@@ -48,7 +48,7 @@ const MIGRATIONS = [
      response_ms integer not null, primary key (hour, health)) strict, without rowid;`,
   `create table updates (service text primary key, found text not null, checked_at integer not null) strict;
    create table schedules (name text primary key, last integer not null) strict;`,
-  // Indexes for the dashboard's service pages.
+  // Migration: add SQL indexes to speed up the dashboard's service pages.
   `create index runs_by_kind on runs (kind, id);
    create index steps_by_service on steps (service, run);
    create index backups_by_time on backups (service, time);
@@ -76,8 +76,8 @@ const MIGRATIONS = [
   // checksum.
   `alter table backups add column checksum text;
    update backups set checksum = id where length(id) = 64 and id not glob '*[^0-9a-f]*';`,
-  // Migration: track alerts as ongoing problems instead of single events. The current state of each problem is taken
-  // from the last notification about it.
+  // Migration: add the `subjects` table, which tracks each problem until it is resolved. Fill it from the latest
+  // notification about each problem.
   `alter table outbox add column phase text;
    alter table outbox add column cause text;
    alter table outbox add column subject text;
@@ -161,10 +161,10 @@ export class Database {
   ) {}
 
   /**
-   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite.
-   * @param onFallback enables switching to an in-memory database after any database error, and is called once per
-   * outage. Without this callback, statements throw on errors, and opening fails with `not-supported` (file from a
-   * newer version) or `unexpected`.
+   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite or the file is from a newer
+   * version, and otherwise with `unexpected`.
+   * @param onFallback if given, errors in opening or querying the file cause a switch to an in-memory database, instead
+   * of failing or throwing. Called once per outage.
    */
   static open(
     folder: string,
@@ -192,7 +192,7 @@ export class Database {
     return this.connection.damaged
   }
 
-  /** Why the database is in memory; undefined while the file is used. */
+  /** Why the database file cannot be used, so that the state is kept in memory. Undefined in normal operation. */
   get outage(): string | undefined {
     return this.connection.outage
   }
@@ -242,8 +242,8 @@ export class Database {
   }
 
   /**
-   * Runs `work` in an exclusive write transaction. A nested transaction joins the outer one. If the database falls back
-   * to memory, `work` runs again from the start.
+   * Runs `work` in an exclusive write transaction. A nested transaction joins the outer one. If the database file
+   * becomes unusable, `work` runs again on an in-memory database.
    */
   transaction<T>(work: () => T): T {
     if (this.#isInTransaction) return work()

@@ -46,7 +46,7 @@ export class HealthRecords {
 
   constructor(private readonly database: Database) {}
 
-  /** Returns the latest health of every monitored item by name, including buffered results. */
+  /** Returns the latest health of every monitored item by name, including results not yet written to the database. */
   last(): Map<string, Health> {
     const rows = this.database.cached(['health'], healthIn, 'select * from health')
     const latest = new Map(rows.map((health) => [health.name, health]))
@@ -99,7 +99,8 @@ export class HealthRecords {
 
   /** Returns the hourly totals of a service's health checks. */
   hours(service: string, since: number): CheckedHour[] {
-    // Query one hour at a time, so that SQLite can use its index instead of scanning the rows of all services.
+    // The table is indexed by hour first and by service second. Look up each hour separately, because a range query
+    // would scan the rows of all services.
     const sql = `with recursive recorded (start) as (
         select min(hour) from hours where hour >= ?
         union all select (select min(hour) from hours where hour > start) from recorded where start is not null)

@@ -7,7 +7,8 @@ export function processIdentity(pid: number): string {
 }
 
 /**
- * True if a process is still running. It is identified by the unique ID that this module creates, not by its PID alone.
+ * True if a process is still running.
+ * @param text the process's unique ID, from `processIdentity`
  */
 export function isAlive(text: string): boolean {
   const pid = Number(text.split(' ')[0])

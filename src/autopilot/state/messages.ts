@@ -13,17 +13,14 @@ import {processIdentity, isAlive} from './holder.js'
 export interface StoredNotification extends Notification {
   readonly channel: string
   readonly notBefore: number
-  /**
-   * ID of the outgoing message that contained this notification. Only set if the receiving server has not confirmed
-   * delivery.
-   */
+  /** The message ID from an earlier, unconfirmed attempt to send this notification. A retry uses the same ID. */
   readonly message?: string
   /** True while a process is sending the notification. */
   readonly isHeld: boolean
   readonly sentAt?: number
   /**
-   * True if the notification was cancelled after a delivery attempt with an unknown result, so the user may have
-   * received it.
+   * True if the user may have received this notification even though it was cancelled. This happens if an earlier
+   * attempt to send it had an unknown result.
    */
   readonly isDoubtful?: boolean
   /** The time of the latest state change (such as a service going down) that this notification reports. */
@@ -62,7 +59,7 @@ export interface Subject {
   readonly turns: readonly SubjectChange[]
 }
 
-/** True if the latest problem of an alert subject, such as a service's health, has been resolved. */
+/** True if the problem behind an alert is over, for example because a service that was down has recovered. */
 export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
   const last = turns.at(-1)
   return last === undefined || kindOfEvent(last.event).isEnd === true
@@ -85,8 +82,8 @@ export class Messages {
   }
 
   /**
-   * Returns the alert subjects (such as `health web`) whose final notification might not have reached every channel
-   * yet.
+   * Returns the alert subjects (such as `health web`) that may need more notifications, such as one saying that the
+   * problem is over.
    */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
@@ -112,8 +109,8 @@ export class Messages {
   }
 
   /**
-   * Saves the alert history of a subject, such as a service's health. Set `isSettled` once every notification channel
-   * has received its final notification about that subject.
+   * Saves the alert history of a subject, such as a service's health.
+   * @param isSettled true if no channel needs any further notification about the subject
    */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))

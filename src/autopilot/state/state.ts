@@ -160,9 +160,9 @@ export class AutopilotState {
   }
 
   /**
-   * True if a job run belongs to this installation, and not to another one that shares the backup storage. This
-   * installation's runs are listed in the state database. Runs that predate the database are assumed to belong to it
-   * too, because an earlier database might have been lost.
+   * True if this autopilot performed the run, rather than another one that uses the same backup storage. The run is
+   * looked up in the state database. A run older than every recorded run also counts, because the database may have
+   * been lost and recreated.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -372,7 +372,7 @@ export class AutopilotState {
     this.database.run(sql, this.now(), text, run, service)
   }
 
-  /** Records the progress of a job step. Must be called before the step's next phase begins. */
+  /** Saves how far a job step has got, in case it is interrupted. Call this before each phase of the step. */
   setProgress(run: string, service: string, progress: object): void {
     this.database.run(
       'update steps set result = ? where run = ? and service = ?',
@@ -452,7 +452,7 @@ export class AutopilotState {
     this.database.run('insert or replace into templates values (?, ?)', file, JSON.stringify(vmids))
   }
 
-  /** Gives access to the records about the daemon that uses this state database. */
+  /** Tracks which daemon process is using this state database. */
   get daemons(): DaemonRecords {
     return new DaemonRecords(this.database, this.processId)
   }

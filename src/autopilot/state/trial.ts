@@ -7,15 +7,15 @@ const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.r
 interface ConfigFile {
   readonly file: string
   /**
-   * Names of the services that are not Proxmox guests. The simulator only simulates guests, so the records of these
-   * services are always real.
+   * Names of the services that are not Proxmox guests. They are never simulated, so their records are kept when the
+   * simulator's records are deleted.
    */
   readonly onHosts: readonly string[]
 }
 
 /**
- * Records which simulator a config file is being tried with. When the file is later used with another cluster, the
- * records of the simulated guests are deleted. Otherwise a real guest with the same name would inherit their backups,
+ * Records whether a config file is used with a simulated cluster. When it switches from there to another cluster, the
+ * history of the simulated guests is deleted. Otherwise real guests with the same names would inherit their backups,
  * restore tests and unfinished runs.
  * @param simulator name of the simulator; undefined for a real cluster
  * @param now ms since 1970
@@ -25,8 +25,7 @@ export function trackTrial(database: Database, settings: ConfigFile, simulator: 
   const recorded = () => database.get('select simulator, since from trials where file = ?', file)
   if (recorded()?.['simulator'] === simulator) return
   database.transaction(() => {
-    // Check again inside the transaction which simulator is recorded, because another process might have changed the
-    // record.
+    // Read the row again inside the transaction, because another process might have just changed it.
     const trial = recorded()
     if (trial?.['simulator'] === simulator) return
     if (trial !== undefined) forgetTrial(database, settings, Number(trial['since']))
@@ -61,7 +60,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Delete the records of the simulated guests. Keep the records of guests that are marked as gone, because those might
-  // be real guests that were backed up before the simulator was used.
+  // Delete the records of the simulator's guests. While the simulator is in use, any real guests from before are marked
+  // as gone, so keep records with that mark.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

@@ -40,9 +40,8 @@ export function findUpdates(
 }
 
 /**
- * Deletes the first-seen times of updates that have been installed. Updates from a script are identified by their
- * description, which a later update might repeat. If the old time were kept, that later update would look old enough to
- * pass the `min_age` setting at once.
+ * Forgets when the installed updates were first seen. An update script might report a future update with the same
+ * description. That update would otherwise inherit the old date, and skip the `min_age` waiting period.
  */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))

@@ -42,8 +42,8 @@ export interface RollbackOptions extends RunOptions {
 }
 
 /**
- * Failure kinds that mean a rollback failed before it started the old version of the service. Such a failure says
- * nothing about the service's data, so the pre-update backup is not restored.
+ * Failure kinds that mean a rollback never got as far as starting the old version. That version might still work with
+ * the current data, so the pre-update backup is not restored.
  */
 const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'conflict',
@@ -61,8 +61,8 @@ const SETTLE_MS = 300_000
 /** Base class for updates and rollbacks, which change a service and then check that it works. */
 export abstract class CheckedChanges<T extends object, Options extends RunOptions> extends ServiceRuns<T, Options> {
   /**
-   * Rolls a service back and checks that it works. If it does not, restores the backup from before the update.
-   * @param to the rollback target, which is recorded so that another process can resume
+   * Rolls back a service's update. If the service still does not work, can also restore the pre-update backup.
+   * @param to the state to return to. It is saved, so that an interrupted rollback can be resumed.
    */
   protected async rollBackTo(
     run: string,

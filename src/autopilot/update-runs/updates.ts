@@ -294,9 +294,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Collect the warnings about skipped updates now, because the install step does not report all of them. With the
-    // `min_age` setting, that step is given only the updates to install, so it knows almost nothing about the skipped
-    // ones.
+    // Collect warnings about the skipped updates that the install step will not report. With `min_age` set, that is
+    // nearly all of them, because the step sees only the updates to install.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )

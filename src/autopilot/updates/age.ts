@@ -1,9 +1,9 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 
 /**
- * Marks each update that is younger than the `min_age` setting as `waiting`. Age counts from when a version was first
- * seen, so the updated list of these times is returned too. The list drops versions that are no longer offered, unless
- * a package source was unreachable.
+ * Marks updates as `waiting` if they were first seen less than `min_age` ago. Also returns the first-seen time of each
+ * version, for the next check. Versions that are no longer offered are forgotten, but only if all package sources were
+ * reachable.
  */
 export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')
@@ -29,7 +29,9 @@ export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRul
 }
 
 /**
- * Postpones the updates selected by `isBlocked` until all available updates have reached the minimum age (`min_age`).
+ * Postpones updates that cannot be installed without others that are still too new (the `min_age` setting). They wait
+ * until every update is old enough.
+ * @param isBlocked selects the updates to postpone
  */
 export function delayOthers(
   updates: readonly AvailableUpdate[],

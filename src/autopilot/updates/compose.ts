@@ -25,8 +25,8 @@ for id in $ids; do
   done
 done`
 /**
- * Maximum length of a chain of containers that share namespaces, such as A using the network of B, and B that of C. An
- * update recreates such a chain one container at a time.
+ * If container B uses container A's network, recreating A means that B must be recreated too, then any container that
+ * uses B's, and so on. This limits the number of rounds.
  */
 const MAX_LINKS = 5
 
@@ -76,8 +76,8 @@ class ComposeStack implements Stack {
     }
     const containers = await this.containers()
     if (containers.isErr()) return err(containers.error)
-    // Do not start the stopped containers of an optional service (one in a Compose profile). The exception is a
-    // container that needs a different image, for example after a failed update.
+    // Stopped services in a Compose profile normally stay stopped. Include them in `compose up` only if their container
+    // has the wrong image, for example after a failed update.
     const isOutdated = ({image = '', name: key}: ComposeService): boolean =>
       containers.value.some(
         (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
@@ -92,8 +92,8 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // If `compose up` failed earlier, retry it. The cause might have been containers that referred to a deleted
-      // container, and recreating them has just fixed that.
+      // `compose up` can fail if a container still uses the network of a deleted one. Such containers have just been
+      // recreated, so retry it if it failed.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -66,8 +66,8 @@ function rollbackPointOf(run: string): RollbackPoint {
 const RECENT_STEPS = 50
 
 /**
- * Returns the rollback point of the last update, unless that update was already rolled back. A rollback that failed
- * before changing anything does not count, so that the user can retry it.
+ * Returns the rollback point of the last update, unless that update was already rolled back. If a rollback failed
+ * before changing anything, the point is still returned for a retry.
  */
 function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
   const last = state

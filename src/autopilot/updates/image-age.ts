@@ -21,8 +21,8 @@ export function describeImage({name, newest, old}: ChangedImage, versions: Image
 }
 
 /**
- * For each Docker image, chooses the newest version that is old enough to install (the `min_age` setting), and marks
- * newer versions as `waiting`. Only versions that the registry offered after the running version are considered.
+ * Chooses the update for each Docker image: the newest version that has reached the minimum age (`min_age`). Younger
+ * versions are marked as `waiting`. Versions from before the running one are ignored.
  */
 export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
   const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
@@ -60,8 +60,8 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // If the running image never appeared in an update check, the user installed it manually. The images from earlier
-  // checks might be older than the running one, so offer only the newest.
+  // If no update check has ever seen the running image, the user must have installed it by hand. Offer only the newest
+  // image then, because any other could be a downgrade.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
   // If the registry has moved an image tag back to an earlier image, treat the images published in between as

@@ -46,8 +46,8 @@ const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
 /**
- * Shell script that keeps only the given Docker images in the local repository $1. It tags each given image ID there,
- * and removes the repository's other tags. Docker then deletes the images that have lost their last tag.
+ * Shell script that tags each given Docker image as `$1:ID`, and removes all other `$1:*` tags. Docker deletes any
+ * image that is left without a tag.
  */
 const KEEP_ONLY = `repository=$1; shift
 for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
@@ -83,9 +83,8 @@ export interface Stack {
   containers(): Promise<Result<readonly Container[], Failure>>
   /**
    * Recreates the containers whose image has changed, and starts all containers.
-   * @param images maps each image name to its ID. The images are already tagged with these names.
-   * @param areNewest true if these are the newest images in their registries, so that a tool that pulls before it
-   * starts a container can be used
+   * @param images maps each image name to the ID that it already points to
+   * @param areNewest true if the registries have no newer images, so that pulling again is harmless
    */
   start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
 }

@@ -25,9 +25,9 @@ import type {Clock} from '../../domain/time/clock.js'
 export type Execute = (script: string, args?: readonly string[]) => Promise<Result<string, Failure>>
 
 /**
- * Shell script that starts the update job in the background. Installing packages may drop the connection or restart the
- * guest agent, and systemd would then kill every process that the agent started. $0: job folder, $1: job script, $2:
- * job name.
+ * Shell script that starts an update as a detached job. The job must keep running even if a package upgrade drops the
+ * connection or restarts the guest agent.
+ * $0: job folder, $1: job script, $2: job name.
  */
 const START = `mkdir -m 700 "$0" 2>/dev/null || exec test -d "$0"
 printf '%s\\n' "$1" >"$0/job"

@@ -34,8 +34,8 @@ function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string
 }
 
 /**
- * Writes apt pins that allow only the given package versions. apt then keeps back any package that depends on another
- * version. The first matching pin wins.
+ * Returns shell code that limits apt to the given package versions. It pins each of them, and adds a final pin that
+ * blocks everything else. apt keeps back any package that depends on a blocked version.
  */
 function aptLimit(allowed: readonly AvailableUpdate[]): string {
   const words = versionsOf(allowed).flatMap(({name, version}) => [name, version, '990'])
@@ -136,8 +136,8 @@ test -n "$next" || next=$(ls /boot | sed -n 's/^vmlinuz-//p' | sort -V | tail -n
 test -n "$next" && test "$next" != "$(uname -r)"`,
   ),
   dnf: {
-    // Unlike the `updates` section of this script's output, the `all` section includes packages that are version-locked
-    // or excluded in dnf.
+    // This script lists the available updates twice. `== updates` has those that dnf would install. `== all` also has
+    // version-locked and excluded packages.
     functions: `export LC_ALL=C
 look() {
   echo '== updates'
@@ -162,8 +162,8 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
-    // apk cannot be told which versions to install. To honor `min_age`, all updates therefore wait until the newest one
-    // is old enough. The package index is not refreshed before installing, because that could bring in newer versions.
+    // apk cannot be told which versions to install, so all updates wait until the newest one has reached `min_age`. Do
+    // not refresh the package index now, because that could add even newer versions.
     limit: () => `look() {
   echo '== updates'
   apk version -l '<' 2>&1

@@ -12,13 +12,13 @@ import {holdOf} from './wording.js'
  */
 const MAX_BASELINES = 2
 /**
- * Maximum age of a backup that is kept as a reference for detecting gradual file loss. A loss that is still too small
- * for an alert after this time counts as normal use.
+ * When files disappear a few at a time, an older backup is kept to measure the total loss. If that backup reaches this
+ * age without an alert, the deletions are considered normal.
  */
 const MAX_AGE_MS = 60 * DAY_MS
 /**
- * Gradual file loss counts as stopped if no more files have disappeared for this long. This must be longer than a week,
- * because some cleanup jobs run weekly.
+ * If no more files disappear for this long, a suspected gradual data loss is considered over. Must exceed a week,
+ * because a weekly job could be deleting the files.
  */
 const MAX_PAUSE_MS = 10 * DAY_MS
 const MIN_EDITS = 3
@@ -31,8 +31,8 @@ export interface BaselineHistory {
    */
   readonly baselines: readonly Hold[]
   /**
-   * Tracks gradual file loss. For each older backup that is kept for comparison, it records how many files have been
-   * lost since, and when that number last grew.
+   * Tracks gradual file loss. Each entry names an older backup (`run`), how much has been lost since that backup, and
+   * when the loss last grew.
    */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
   /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
@@ -49,15 +49,15 @@ interface BaselineInput {
   readonly now: number
   readonly previous: Hold | undefined
   /**
-   * The unexplained differences between the new backup and each earlier backup, keyed by the earlier backup's run ID.
-   * Lost files count as explained if they are ignored, routinely deleted or already reported.
+   * The result of comparing the new backup with each earlier one, by the earlier one's run ID. Omits lost files that
+   * are ignored, routinely deleted or already reported.
    */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
 
 /**
- * Updates the list of reference backups that are kept to detect gradual file loss. A backup is dropped from the list
- * once files have stopped disappearing. The previous backup is added if files may have started to disappear.
+ * Chooses the old backups that future backups are compared with, to detect gradual file loss. When files start to
+ * disappear, the last backup before that is added. It is dropped again when the losses stop.
  */
 export function nextBaselines({history, now, previous, unexplained}: BaselineInput): BaselineHistory {
   const kept = history.baselines.flatMap((baseline) => {
@@ -74,12 +74,13 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Older backups are kept for a limited time as references for detecting gradual file loss. For a new loss, rely only
-  // on those with over half of that time left. The others might expire before the loss is large enough for an alert.
+  // Gradual file loss is detected by comparing with older reference backups, which expire after 60 days. A loss that
+  // starts now may take weeks to reach the alert threshold, so it needs a reference backup that is under 30 days old.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
-  // If the file list of the previous backup is unreadable, keep that backup so that the comparison can be retried.
+  // If the previous backup's file list was unreadable, the check for lost files could not run. Keep that backup, so
+  // that the check can be retried.
   const isNeeded =
     latest === undefined || uncovered === undefined || mayBeSlowLoss(latest.earlier, uncovered, MIN_EDITS - editStreak)
   const hasSlot = kept.length < MAX_BASELINES || young.length === 0
@@ -97,8 +98,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Updates the record of how much data has been lost since a reference backup was made. Returns undefined once that
- * backup is no longer needed: the data is back, the loss has stopped growing, or the backup is too old.
+ * Tracks gradual data loss, measured against an older backup (`baseline`). Returns the updated amount. Returns
+ * undefined to stop tracking if the data is back, the loss has stopped growing, or `baseline` is too old.
  * @param measured the number of lost files or bytes; undefined if the backups could not be compared
  */
 export function continuedBaseline(
@@ -115,8 +116,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory might be losing files gradually: it has lost at least about 1% of them since the previous backup.
- * If that happened with every daily backup, the loss would be large within 60 days.
+ * True if a directory might be losing files gradually. The threshold is about 1% of its files since the previous
+ * backup, which would add up to a large loss over 60 daily backups.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

@@ -95,8 +95,8 @@ function withoutMoved(
   // rename a file, whereas ransomware changes it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
-  // An unchanged size and modification time do not prove that a file was only moved. Ransomware can preserve both when
-  // it encrypts x.jpg in place or replaces it with x.jpg.locked.
+  // A file with the size and modification time of a lost file normally counts as that file, moved. But ransomware can
+  // preserve both. So distrust the match if x.jpg was rewritten in place, or became x.jpg.locked.
   const mayBeEncrypted = (file: FileEntry): boolean => {
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
@@ -144,9 +144,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // New contents with an unchanged modification time normally mean corruption. Make an exception for a file that was in
-  // use during the earlier backup, because it might have been written twice within one second. Clock skew can defeat
-  // this exception and cause one false alert.
+  // New contents with the same modification time normally mean corruption. But a file that was in use during the
+  // earlier backup may have been written twice in one second. If the host's clock is off, such a file can still cause
+  // one false alert.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes the changes in its write-ahead log. So its contents can change although
   // the database file's modification time stays the same.

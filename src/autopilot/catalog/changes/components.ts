@@ -80,8 +80,8 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // An empty folder may mean that its disk is not mounted. A few new files in it do not prove that the disk is back. So
-  // compare the folder with the last backup from before it became empty.
+  // The folder was reported as empty, and now has files again. Its disk may still be unmounted, with a few new files
+  // written to the bare mount point. So check whether most of the old files are still missing.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }

@@ -9,8 +9,8 @@ import {criticalFileLosses} from './vital.js'
 import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
 /**
- * The maximum number of backups that one alert about lost files protects from deletion. Further losses open a new
- * alert.
+ * An alert about lost files protects the backups that still contain those files from deletion. Once it protects this
+ * many, the next loss gets a new alert.
  */
 const MAX_HOLDS = 4
 
@@ -60,8 +60,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // Files that disappeared gradually might be spread over several old backups. Keep every backup that is needed to
-      // restore them.
+      // If the files disappeared over several days, no single backup may have them all. Protect every backup that is
+      // needed to restore them from pruning.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -114,8 +114,8 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const {earlier} = comparison
   const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
   const all = earlier.files.filter(isJudged)
-  // The percentage of lost files counts only new, unexplained losses. So leave routine or already reported losses out
-  // of the total too, or the percentage would be too low.
+  // Leave routine and already reported deletions out of the total file count. They do not count as lost, so including
+  // them would make the percentage of lost files too low.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, criticalFileLosses(unexplained, all, context.roots)))
@@ -145,16 +145,16 @@ function areSiblingsDisappearing(
 }
 
 /**
- * True if a file that was already reported as overwritten has been edited again. The backup with the original version
- * is already kept from deletion, so backups with intermediate versions need not be.
+ * True if a file was overwritten more than once, and this is one of the later edits. Only the backup with the original
+ * version needs protection from pruning.
  */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
 }
 
 /**
- * Adds a data loss problem to the list of open problems, or merges it into an open one for the same directory. The
- * merged problem protects the backups of both from deletion.
+ * Adds a report of lost files to the unresolved problems. If the directory already has such a report, extends that one
+ * instead, so that it also protects the new report's backup from pruning.
  */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
@@ -171,8 +171,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Recounts the lost files in a data loss alert. The alert can protect several old backups. The backup that contains the
- * most lost files determines the count, and is listed first.
+ * Updates the file count in a report of lost files. The files may be spread over several old backups. The report uses
+ * the count from the backup that has the most of them, and lists that backup first.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

@@ -28,7 +28,7 @@ interface Page {
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** For each path ID, the number of the row that holds the file's latest metadata. */
+  /** Maps each path ID to the row number of that file's newest metadata. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -55,8 +55,8 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // If the file's metadata is the same as in its previous row, reuse that row to save memory. The row count then
-    // stays the same, so the next call overwrites the duplicate row.
+    // If an identical row is already stored for this file, return that row to save memory. The duplicate that was just
+    // written is not counted, so the next call overwrites it.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row
@@ -64,7 +64,7 @@ export class FileStore {
   }
 
   /**
-   * Returns the file metadata stored in a row. Each call creates a new object, so compare the results by path and not
+   * Returns the metadata of the file at index `row`. Each call creates a new object, so compare results by path, not
    * with `===`.
    */
   at(row: number): FileEntry {

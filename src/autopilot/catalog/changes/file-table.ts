@@ -13,8 +13,7 @@ export class FileTable implements Iterable<FileEntry> {
   #fileRows: Int32Array
   #fileCount = 0
   /**
-   * Index for looking up a file by the ID of its path. Each value is a position in `#fileRows`, counted from 1. Zero
-   * means that the file is not in this table.
+   * Maps a path ID to the file's index in `#fileRows`, plus 1. Zero means that this table has no file with that path.
    */
   #positions: Int32Array
 
@@ -25,8 +24,8 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Converts a file list to a `FileTable` in the given store. If the list is already such a table, it is returned
-   * unchanged.
+   * Builds a `FileTable` that keeps its entries in `store`. If `entries` is already a `FileTable` that uses `store`,
+   * returns it unchanged.
    */
   static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
@@ -67,10 +66,9 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Compares this file list with another, and returns the files for which `isChanged` is true. Files with identical
-   * entries in both lists are skipped.
-   * @param other a table in the same store
-   * @param suspects paths that may have changed although their entries are identical
+   * Returns the files whose entries differ in another file list, filtered by `isChanged`.
+   * @param other the list to compare with; it must use the same `FileStore`
+   * @param suspects paths to pass to `isChanged` even if their entries are identical
    */
   changedFrom(
     other: FileTable,

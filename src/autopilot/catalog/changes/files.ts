@@ -16,8 +16,8 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * The run ID of the last backup that was analyzed to learn which files are deleted routinely. This prevents analyzing
-   * a backup twice.
+   * The run ID of the last backup that was counted in the statistics on deleted files. This prevents counting a backup
+   * twice.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
@@ -27,8 +27,8 @@ export interface FileHistory extends BaselineHistory {
    */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
   /**
-   * Hashed paths of files whose contents changed without a new modification time. If that happens to the same file
-   * again, the cause is assumed to be a program and not corruption.
+   * A file whose contents change while its mtime stays the same may be corrupt. This lists such files, as hashes of
+   * their paths. A second change of this kind is assumed to come from a program.
    */
   readonly rewritten?: readonly string[]
   /**
@@ -45,7 +45,10 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly components: readonly Component[]
   readonly history: FileHistory
   readonly findings: readonly Finding[]
-  /** The alerts about entire disks, volumes or paths. Lost files inside those get no additional alert. */
+  /**
+   * The alerts about a whole disk, volume or backed-up path. They already cover the files in it, so those are not
+   * reported as lost again.
+   */
   readonly componentFindings: readonly FindingDraft[]
 }
 
@@ -62,7 +65,8 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
   const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
   const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchangedDraft(finding))
 
-  // Restoring lost files overwrites their damaged versions. Do not report that as a new data loss.
+  // If the user has restored damaged files, they look overwritten compared with the previous backup. Do not report that
+  // as a new data loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
   const restoredPaths = new Set<string>()
   for (const files of restored) for (const {path} of files) restoredPaths.add(path)
@@ -140,8 +144,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
     .flatMap((draft) => pathsOfFinding(draft, input))
   const roots = (previous?.components ?? input.components)
     .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
-    // When looking for lost files, treat an auto-detected SQLite database as an ordinary file in its folder, not as a
-    // separately backed-up path.
+    // Leave auto-detected SQLite databases out of this list of backed-up paths. They are checked for loss along with
+    // the other files in their folder.
     .filter(({database, mayBeEmpty}) => database === undefined || mayBeEmpty === undefined)
     .flatMap((component) => pathsOf(component))
   return {
@@ -158,8 +162,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
 
 /** Returns the earlier backups that the new backup is compared with to find lost files, newest first. */
 function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
-  // A disk that was missing might come back with only some of its files. So before closing the alert, compare its files
-  // with the last backup that was made before it went missing.
+  // A disk or folder that was reported missing is back, but it may have lost files. To find out, also compare with the
+  // last backup from before it went missing.
   const ending = findings
     .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
     .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
@@ -169,14 +173,14 @@ function referenceBackups({previous, history, findings, componentFindings}: File
 }
 
 /**
- * Returns the directories whose lost files the user has acknowledged. Files that were lost after the previous backup
- * are not covered, because the user has not been told about them yet.
+ * Returns the directories in which the user has acknowledged a loss of files. Each has a cutoff time, so that later
+ * losses in the directory are still reported.
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // When the user acknowledges an alert, the file losses that it covers are not reported again. Exclude alerts about a
-  // general fault of a disk, path or database. Such a fault can last a long time, and would hide new file losses until
-  // it is fixed.
+  // Acknowledging an alert normally tells the autopilot that files were deleted on purpose. This does not apply to an
+  // alert about a faulty disk, path or database. Such a fault can last a long time, and files lost in the meantime must
+  // still be reported.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -200,8 +204,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, files are compared only by size and modification time, so a damaged file can look intact. Close
-  // the data loss alert only if the previous backup showed the loss in a way that this comparison can detect.
+  // The lost files seem to be back, but only their sizes and times could be compared. Some damage changes neither. So
+  // trust this result only if the same comparison did detect the loss in the previous backup.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

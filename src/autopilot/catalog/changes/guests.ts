@@ -51,8 +51,8 @@ function identifiersOf(components: readonly Component[]): string[] {
  */
 export function inspectSize(input: GuestInput): {findings: FindingDraft[]; history: BaselineHistory} {
   const {earlier, findings, history, now, previous, service, sizeBytes} = input
-  // Keep reporting a drop in backup size even if the backup grows again, because growth does not prove that the lost
-  // data is back.
+  // A shrunken backup suggests data loss. Keep that alert open even if later backups are larger again, because the
+  // growth could be unrelated new data.
   const open = findings
     .filter((finding) => finding.kind === 'size-dropped' && isOpen(finding))
     .map((finding) => unchangedDraft(finding))
@@ -76,12 +76,12 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // When a guest's backup size drops slightly, keep an earlier, larger backup to detect gradual data loss. This is
-  // unnecessary while an alert about the size is open, because such a backup is already kept for the alert.
+  // A slightly smaller guest backup may be the start of gradual data loss, so keep an earlier, larger one for
+  // comparison. If the size has already caused an alert that is still open, one is being kept anyway.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
-    // Track the largest drop in backup size so far, so that a fluctuating size is not mistaken for continuing data
-    // loss.
+    // Count the loss as growing only when the backup size reaches a new low. A size that merely goes up and down is not
+    // ongoing data loss.
     const recorded = history.progress?.find(({run}) => run === receipt.run)?.lost ?? 0
     return continuedBaseline(history, receipt, Math.max(recorded, receipt.sizeBytes - sizeBytes), now) ?? []
   })

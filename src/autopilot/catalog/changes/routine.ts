@@ -6,13 +6,13 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * A group of files counts as a cache, where deletions are routine, once its total deletions reach this factor times its
- * highest file count.
+ * The threshold for treating a group of files as a cache, where deletions are routine. With 1.5, a group that never had
+ * more than 100 files at once qualifies after 150 deletions.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
- * Even in a folder where deletions are routine, a backup has unusually many if their number exceeds this factor times
- * the highest number in any earlier backup.
+ * Limits how many deleted files count as routine, for example in a cache folder. The limit is this factor times the
+ * most deletions seen there between two backups.
  */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
@@ -28,7 +28,7 @@ export interface Turnover {
   readonly lost: number
   /** The highest number of files that disappeared from this group of similar files between two consecutive backups. */
   readonly burst: number
-  /** The highest number of files that this group of similar files has had at one time. */
+  /** The largest size that this group of files has reached, as a file count. */
   readonly peak: number
 }
 
@@ -39,8 +39,8 @@ export interface Turnover {
 export interface ReportedTree {
   readonly path: string
   /**
-   * The time, in seconds, that separates a directory's permanent files from newer ones that might be temporary. It is
-   * the modification time of the newest file that was left when the directory caused an alert about lost files.
+   * Files modified after this time (seconds since 1970) might be temporary. It is set when the directory first loses
+   * files, to the modification time of the newest file that survived.
    */
   readonly stableUntil: number
 }
@@ -85,8 +85,8 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Only a group of files with many past deletions can count as a cache. If there is no such group, skip the slow pass
-  // over all files.
+  // Find the groups of files that are deleted so often that they may be caches. If there are none, the slow counting of
+  // files can be skipped.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -150,8 +150,8 @@ export function recordTurnover(
 }
 
 /**
- * Resets the deletion statistics of the folders in which the user has restored files. Restoring shows that those files
- * matter, so future deletions there should raise an alert instead of counting as routine.
+ * The autopilot learns in which folders deletions are routine, and does not alert about them. This function resets that
+ * for folders in which the user has restored files, because those files evidently matter.
  */
 export function forgetTurnover(
   turnovers: readonly Turnover[],

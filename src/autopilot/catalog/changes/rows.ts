@@ -21,8 +21,8 @@ const LOST_SHARE = 0.75
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the data directories of database servers whose dumps have row counts. Data loss in these databases is
- * detected by counting rows, because their files change constantly.
+ * Returns the database directories that are checked for data loss by counting the rows in their dumps. Comparing their
+ * files would not work, because those change constantly.
  */
 export function pathsCheckedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
@@ -48,8 +48,8 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
     if (now === undefined || reference === undefined || isVolatile(name)) return []
     const before = countsOf(name, reference.components)!
     const largest = Math.max(...(reference.components ?? []).map((component) => component.database?.rows ?? 0))
-    // Ignore lost rows in SQLite files other than the largest database, because applications keep caches and logs in
-    // them.
+    // Applications often keep caches and logs in small SQLite files, where deleting rows is normal. So check an SQLite
+    // file only if it is the service's largest database.
     const isMinor = database?.engine === 'sqlite' && before.rows < largest
     const loss = lossBetween(before, now)
     if (isMinor || loss === undefined || open.some(({subject}) => pathOfSubject(subject) === name)) return []

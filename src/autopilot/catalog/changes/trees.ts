@@ -4,14 +4,14 @@ import {isGone, type Loss} from './compare.js'
 import {parentOf} from './paths.js'
 
 /**
- * How many files must be deleted, or overwritten, before the user is alerted. Smaller numbers are treated as everyday
+ * The minimum numbers of deleted and of overwritten files for a data loss alert. Anything less counts as everyday
  * cleanup and editing.
  */
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
 /**
- * A directory normally triggers an alert when it loses a third of its files. If at least this many files are lost,
- * losing a quarter is enough.
+ * Once a directory has lost this many files, the threshold for a data loss alert drops from a third of its files to a
+ * quarter.
  */
 const MANY_FILES = 25
 /** If more than this many subdirectories have lost many files, their parent directory is reported instead. */
@@ -26,8 +26,8 @@ export interface Tally {
 }
 
 /**
- * A directory in a backup, with counts of all files and of lost files below it. A critical file, such as a database,
- * gets an entry of its own.
+ * A directory in a backup. It counts the files below it, and how many of them were later deleted, truncated or
+ * overwritten. A critical file, such as a database, gets its own tree node.
  */
 export interface Tree extends Tally {
   readonly name: string

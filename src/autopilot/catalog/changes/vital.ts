@@ -7,8 +7,8 @@ import type {RowSelection} from './selection.js'
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
 /**
- * A backed-up folder with at most this many files counts as small. Losing the main file of a small folder triggers an
- * alert.
+ * A backed-up folder with at most this many files counts as small. In a small folder, even one lost file triggers an
+ * alert if it held most of the data.
  */
 const MAX_SMALL_COMPONENT_FILES = 10
 
@@ -27,8 +27,8 @@ export function criticalFileLosses(
 ): Set<string> {
   const vital = new Set<string>()
   if (!losses.some((loss) => isGone(loss))) return vital
-  // Narrow the lost files down to the important ones first, because checking whether a new file has replaced a lost one
-  // is expensive.
+  // Checking whether a new file has replaced a deleted one is slow. So do it only for important files: databases, and
+  // files in backed-up folders with few files.
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
     .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)

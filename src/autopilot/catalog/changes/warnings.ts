@@ -3,19 +3,22 @@ import type {Finding, FindingDraft} from '../records.js'
 import {shortHash} from './paths.js'
 import {quoted, unchangedDraft} from './wording.js'
 
-/** A backup warning that comes and goes is reported only once, unless it stays absent for this long. */
+/**
+ * A backup warning is forgotten once it has not occurred for this long. Until then, repeats of it are not reported
+ * again.
+ */
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
 /**
- * Maximum number of separate notices about a service's backup warnings. Each new notice sends an alert. Further
- * warnings are added to the newest notice, so that ever-changing warnings do not cause an alert every night.
+ * Each new kind of backup warning opens a notice and sends an alert, up to this many notices per service. After that,
+ * warnings are added to the newest notice, so that the user is not alerted every night.
  */
 const MAX_FINDINGS = 5
 
 export interface SeenWarning {
-  /** Hash of the warning without its paths and numbers. */
+  /** Hash of the warning's text with paths and numbers removed, so that similar warnings get the same hash. */
   readonly class: string
-  /** The key of the notice in which this backup warning was reported to the user. */
+  /** Links this warning to the `Finding` that reported it to the user. Both have the same `subject`. */
   readonly subject: string
   readonly seenAt: number
 }

@@ -28,10 +28,7 @@ export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
 
-/**
- * Extracts the affected path or component name from the key of a data loss report. This is the inverse of
- * `subjectSince`.
- */
+/** Returns the path that a data loss report is about, by removing the run ID that `subjectSince` has appended. */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
@@ -41,10 +38,7 @@ export function isOpen(finding: Finding): boolean {
   return finding.acknowledgedAt === undefined
 }
 
-/**
- * Converts a reported backup problem back to the form in which checks return problems. By returning it again, a check
- * keeps the problem open and unchanged.
- */
+/** Copies an existing backup problem so that a check can report it again. This keeps the problem open and unchanged. */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}
 }

@@ -64,9 +64,8 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after
-    // an upgrade, because users' scripts call them. Those versions created no metrics token, so a dashboard token
-    // without a metrics token indicates an upgrade.
+    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Users' scripts call
+    // these URLs, so they must survive an upgrade. An old installation is recognized by its missing metrics token.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {
@@ -142,8 +141,8 @@ export class CredentialFiles implements Credentials {
       return ok(row)
     }
 
-    // Older versions derived the push (check-in) URLs from the dashboard token. Save those URLs first, so that
-    // replacing the token does not change them.
+    // Users' scripts report to secret check-in URLs, which older versions derived from the dashboard token. Save those
+    // URLs before replacing the token, so that the scripts keep working.
     this.prepare()
     const file = row.scope === 'push' ? pushFile(name.slice('push:'.length)) : name
     return this.#write(file, newSecret()).map(() => row)

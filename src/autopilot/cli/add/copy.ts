@@ -189,8 +189,8 @@ export function testCopy(
 ): Async<string> {
   const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
   return safeTry(async function* () {
-    // Test access to the guest backups only if the autopilot runs on this machine. An autopilot in its own container
-    // gets separate SSH access from `autopilot deploy`.
+    // Check that this machine can read the guest backups that it will copy. Skip this if the autopilot runs in its own
+    // container, which uses its own SSH key from `autopilot deploy`.
     if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
     yield* prepareDestination(autopilot, destination)
     const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined

@@ -51,10 +51,7 @@ interface NewService {
 
 /** Base class for the `autopilot add` commands that add a service with file backups. */
 export abstract class AddServiceCommand extends AddCommand {
-  /**
-   * Returns the prompt for the new service's path. If the path is given on the command line, neither the path nor the
-   * name is asked for.
-   */
+  /** Returns the prompt for the new service's path. Used only if the command line gives no path. */
   protected abstract pathQuestion(host: string | undefined): Question
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
@@ -127,8 +124,8 @@ export abstract class AddServiceCommand extends AddCommand {
 
       for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
       yield* drivers.source(service).check()
-      // Do not test the backup folder if the autopilot is deployed to a container, because the folder is in that
-      // container.
+      // If the autopilot runs in its own container, the backup folder is there too, and cannot be checked from this
+      // machine.
       if (isDeployed) return ok(`${folder} is readable`)
       const destination = yield* drivers.destination(primaryTarget(settings, service))
       const address = yield* destination.describe()

@@ -51,8 +51,8 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
     if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
-    // A health check's main flag is named after its type, such as `--command`, and is always required. The schema marks
-    // it as optional only because the config file also accepts other keys for it.
+    // Always require the flag that is named after the type, such as `--command` for a `command` health check. It is
+    // optional in the schema only because the config file accepts an alias (`script`).
     const isRequired = inner === setting || key === type
     return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
   })
@@ -97,9 +97,9 @@ function refusedSecretFlag(fileFlag: string) {
 }
 
 /**
- * Returns the prompts that ask for the type of a notification channel or health check, and for its settings. Secrets
- * are asked for separately, because these prompts echo the answers.
- * @param asksOptional selects optional settings to ask for; used only if the type was not given on the command line
+ * Returns the prompts for a new notification channel or health check: first its type, then its settings. Leaves out
+ * secrets, because the answers are visible on screen.
+ * @param asksOptional chooses which optional settings to ask for. Ignored if the type was given on the command line.
  */
 export function kindQuestions(
   ask: string,

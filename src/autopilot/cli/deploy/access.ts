@@ -102,10 +102,7 @@ export class DeployedAccess extends Service {
       .andThen(() => forgetContainer(this.pve, container, options))
   }
 
-  /**
-   * True if the cluster still grants access to the given autopilot container. It does not matter which machine deployed
-   * the container.
-   */
+  /** True if the cluster still has the API token or the user group that was created for this autopilot container. */
   isGranted(container: string): Async<boolean> {
     return this.granted().andThen(({tokens}) =>
       tokens.has(tokenOf(container))

@@ -132,8 +132,8 @@ export class Deployment {
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
       ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
-      // Wait for running jobs a second time. An older autopilot version ignores the request not to start new jobs, and
-      // may have started one since.
+      // The deployment has already asked the running autopilot not to start jobs, but old versions ignore that request.
+      // So wait once more for jobs to finish.
       this.waitStep(inside),
       [
         'start the autopilot',
@@ -280,8 +280,8 @@ export class Deployment {
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
     return inside.run('archive the autopilot state', pack).andThen((text) => {
-      // After an interrupted deployment, the autopilot's container might have no state folder to archive. In that case,
-      // keep the state archive that is already on this machine.
+      // The container may have no state to download, for example after an interrupted deployment. Do not overwrite an
+      // earlier download in that case.
       if (text !== 'packed') return okAsync(undefined)
       fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
       return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>

@@ -25,8 +25,8 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
 ]
 
 /**
- * Warnings about privileges that are dangerous only in Proxmox VE 8 and older. Since version 9, creating a privileged
- * container also requires Sys.Modify (see `create_vm` in pve-container).
+ * Warnings for Proxmox VE 8 and older, where VM.Allocate is enough to create a privileged container. Version 9 also
+ * requires Sys.Modify (see `create_vm` in pve-container).
  */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [

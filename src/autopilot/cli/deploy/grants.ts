@@ -22,8 +22,8 @@ export interface ApiGrant {
   /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
   /**
-   * Why the API token needs these privileges. Empty for a guest that the config file excludes: that guest gets an ACL
-   * entry only to block the privileges that it would inherit.
+   * Why the API token needs these privileges. Empty if the ACL entry exists only to stop the token from inheriting
+   * access to a guest that the config file excludes.
    */
   readonly reasons: readonly GrantReason[]
 }

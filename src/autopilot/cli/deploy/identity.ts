@@ -19,19 +19,17 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
- * The role in the ACL entry that marks a container as the autopilot's. The entry is for an empty group, so it grants
- * nothing.
- * An ACL entry is used because any container owner can copy a name, tags or notes, whereas creating the entry requires
- * Permissions.Modify (`update_acl` in pve-access-control). Proxmox VE deletes the entry with the container, so a later
- * guest with the same VMID does not inherit it.
+ * The autopilot marks its container with an ACL entry that gives this role to an empty group, and so grants nothing.
+ * Any container owner could fake a name, tag or note, but an ACL entry requires Permissions.Modify (`update_acl` in
+ * pve-access-control). The entry is deleted with the container, so a guest that reuses the VMID does not inherit it.
  */
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random text that `deploy` writes into the notes of a new container. Until the container is marked with an
- * ACL entry, `deploy` recognizes it by comparing that text with a copy in a Proxmox group's comment.
+ * Matches the random ID that `deploy` writes into a new container's notes and into the comment of a Proxmox group. If
+ * both IDs match, `deploy` created the container. Later, an ACL entry serves as that proof instead.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
@@ -78,8 +76,8 @@ export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Gu
 }
 
 /**
- * Returns a unique text for a new container's notes, by which the container can be recognized later. If an earlier
- * attempt was interrupted, reuses its text, because Proxmox VE may still be creating that container.
+ * Returns a unique marker to write into a new container's notes, so that the container can be found later. After an
+ * interrupted deployment, returns the previous marker, because Proxmox VE may still be creating that container.
  */
 export function creationNote(pve: Pve, name: string): Async<string> {
   return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
@@ -94,8 +92,8 @@ export function expectContainer(pve: Pve, name: string, note: string, options: W
 }
 
 /**
- * Adds the ACL entry that identifies a container as the deployed autopilot with this name. Fails with `refused` if
- * other users have permissions on its VMID.
+ * Marks a container as the one that runs the autopilot, by adding an ACL entry for its VMID. Fails with `refused` if
+ * other users have permissions on that VMID.
  */
 export function markContainer(
   pve: Pve,
@@ -106,9 +104,8 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // Check that no other user controls the container, even if an ACL entry already marks it as the autopilot's. Any
-    // user with VM.Allocate on a pool could have restored their own backup over the container, and the ACL entry would
-    // survive that.
+    // Check that no other user controls the container, even if its ACL entry marks it as the autopilot's. A user with
+    // VM.Allocate on its pool could have replaced it by restoring a backup, which keeps ACL entries.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {

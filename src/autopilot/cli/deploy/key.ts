@@ -85,7 +85,8 @@ export class DeployedKey {
     const {hosts, problems} = yield* sshGrants(pve, needs, context.ssh)
     const members = await this.members()
     const recorded = yield* this.recorded()
-    // Keep the SSH key on offline nodes: they still need it, and all nodes share one `authorized_keys` file.
+    // An offline node is missing from `hosts`, but must keep the SSH key. All nodes share one `authorized_keys` file,
+    // so removing the key from one would remove it from all.
     const isNeeded = (host: ReachedHost): boolean =>
       hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
     // Older versions of homelab did not record which hosts got the SSH key. So a node may have the key even if there is
@@ -123,8 +124,8 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
-    // If removing the SSH key from a known host failed, keep that host on record for a retry. For unrecorded cluster
-    // nodes, only warn, because they probably never had the key.
+    // Remember the hosts from which the SSH key could not be removed, for a retry. For cluster nodes that were tried
+    // only as a precaution, just warn: they probably never had the key.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
@@ -150,9 +151,9 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // The autopilot's SSH key can run only this script on a node. All nodes share one `authorized_keys` line, which
-    // names the script by its hash. A node that missed a deployment lacks that file, so it refuses every command
-    // instead of running an outdated script.
+    // Name the SSH key's forced-command script after its hash. `authorized_keys` is shared by all nodes, but the script
+    // is not. A node that missed a deployment then finds no script and refuses all commands, instead of applying
+    // outdated rules.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

@@ -32,7 +32,7 @@ export interface ClusterFacts {
   readonly zones: ReadonlyMap<string, string>
 }
 
-/** The name of an autopilot operation, shown in messages as the reason why access is needed. */
+/** What the autopilot needs a permission for, as shown to the user. */
 export type Purpose =
   | 'backups'
   | 'copies'
@@ -52,11 +52,11 @@ export interface Need {
   readonly purpose: Purpose
   /** The service that needs the access. Absent for cluster-wide needs. */
   readonly service?: string
-  /** The guest that the access is needed for. `vmid` is absent if the access is for guests that do not exist yet. */
+  /** The guest that the autopilot needs access to. Without `vmid`, it stands for guests that will be created later. */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
   /**
-   * Set if this access is only for guests that do not exist yet. `autopilot deploy` grants such access in advance, but
-   * its absence is not reported as a problem.
+   * Set if only future guests need this permission. `autopilot deploy` grants it in advance, but does not warn if it is
+   * missing.
    */
   readonly isAssumed?: true
 }
@@ -70,8 +70,8 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of all existing guests, including those that the config file excludes. Privileges that the autopilot is
-   * granted in advance for future guests must not extend to these VMIDs.
+   * The VMIDs of all existing guests, even those that the config file excludes. The API token may get broad privileges
+   * to cover future guests. This list is used to keep existing guests from inheriting them.
    */
   readonly vmids: readonly number[]
   /** The services whose VMID is unknown. The autopilot cannot be granted privileges on their guests. */
@@ -170,8 +170,8 @@ function guestUses(settings: AutopilotSettings, services: readonly ServiceSettin
 }
 
 /**
- * Returns the access needed for guests that do not exist yet. If the config file has `guests: all`, each new VM or
- * container becomes a service with default settings.
+ * Returns the permissions that the autopilot will need for guests created in the future. With `guests: all`, it manages
+ * new guests automatically, using default settings.
  */
 function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
   const guest = {backupStorages: facts.defaultStorages, needsRoot: false}
@@ -230,8 +230,8 @@ function serviceUses(
     const {storage} = settings.restoreTests
     const grants: Grants = [
       [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
-      // Request the VM.GuestAgent.Audit privilege only on Proxmox VE 9 or later, because older versions do not have it.
-      // It is used to see whether the original VM's guest agent responds.
+      // A restore test checks whether the live VM's guest agent responds. The privilege for that, VM.GuestAgent.Audit,
+      // exists only since Proxmox VE 9.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),
       ...(storage === undefined ? [] : [storageGrant(storage)]),
@@ -285,8 +285,7 @@ function resourceGrants(
 export function namedHosts(settings: AutopilotSettings): Pick<AccessNeeds, 'hosts' | 'sftpHosts'> {
   const ofServices = settings.services.flatMap(({host, update}) => [host, update?.host])
   const checks = settings.monitoring.services.flatMap((service) => service.checks)
-  // Ignore a `host` that is a string. In network health checks, it is the address to test, and not a host to log in to
-  // over SSH.
+  // Only a `host` that is an object is an SSH host. A string is just the address that a network health check tests.
   const ofChecks = checks.map(({host}) => (typeof host === 'object' ? (host as RemoteHost) : undefined))
   const sftp = destinationsOf(settings).map(({backup}) => {
     const [, withPort, plain] = SFTP.exec(backup.repository ?? '') ?? []

@@ -22,9 +22,9 @@ import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './n
 const NOT_IDENTIFIED: ReadonlySet<string> = new Set(['ambiguous-name', 'not-found', 'permission'])
 
 /**
- * Reads the config file's guests from the cluster, and works out the access that the autopilot needs. Fails with the
+ * Works out which permissions the autopilot needs for the configured guests. Queries the cluster, and fails with the
  * API's error, such as `unreachable`.
- * @param login the login that will run the autopilot, which may be more restricted than the current one
+ * @param login whether the autopilot will use its own API token or the current user's login
  */
 export function readNeeds(
   pve: Pve,

@@ -24,8 +24,8 @@ interface Removal {
 }
 
 /**
- * The error kinds that mean a container has the autopilot's name but might belong to someone else. Any Proxmox user can
- * give a container that name.
+ * The autopilot's container is looked up by name, but any Proxmox user can create a container with that name. These
+ * failure kinds mean that the match might be someone else's.
  */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 

@@ -22,9 +22,9 @@ const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
 /**
- * Shell script that removes the autopilot's outdated SSH keys from `authorized_keys`. It removes every line with the
- * comment $1, except the current one ($line). Other keys are never lost, even if the file is unreadable. The file is
- * edited in place, because on Proxmox VE nodes it is a symbolic link.
+ * Shell script that removes the autopilot's outdated SSH keys from `authorized_keys`. If the file cannot be read, it is
+ * left unchanged. It is edited in place, because on Proxmox VE nodes it is a symbolic link.
+ * $1: the key comment that marks the autopilot's keys, $line: the current key's line, which is kept
  */
 const REMOVE_LINES = `others() { LINE=$line awk -v comment="$1" "$2"'($NF != comment || $0 == ENVIRON["LINE"])' authorized_keys; }
 stale=$(others "$1" !) || exit 1
@@ -33,13 +33,12 @@ kept=$(others "$1") && cp -p authorized_keys authorized_keys.homelab && printf '
 fi`
 const IS_NODE = 'homelab:node'
 /**
- * Shell script that installs the autopilot's SSH key in `authorized_keys`, replacing its earlier lines, and prints the
- * host keys.
- * $1: the comment that identifies the key's lines
- * $2: the folder of the forced command
- * $3: the new line
- * $4: the line to use instead if the host is a node
- * $5 and $6: the file name and source code of the forced command
+ * Shell script that adds or replaces the autopilot's SSH key in `authorized_keys`, and prints the host keys.
+ * $1: the key's comment, used to find its old lines
+ * $2: the folder for the script that limits what the key can run
+ * $3: the line to add
+ * $4: the line to add instead on a Proxmox VE node
+ * $5 and $6: the file name and source code of the script in $2
  */
 const AUTHORIZE_KEY = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
 line=$3
@@ -85,12 +84,12 @@ export interface SshGrants {
   readonly problems: readonly string[]
 }
 
-/** The names that identify one autopilot's SSH key on a host. */
+/** Identifies an autopilot's SSH key on a host: its comment in `authorized_keys`, and its folder in `~/.ssh`. */
 export interface KeyNames {
   readonly comment: string
   /**
-   * The folder that holds the SSH key's forced command, relative to `~/.ssh`. Each cluster node needs its own copy of
-   * this folder, even though the nodes share `authorized_keys`.
+   * The folder for the script that limits what the SSH key can run (`command=` in `authorized_keys`), relative to
+   * `~/.ssh`. Cluster nodes share `authorized_keys`, but each needs its own copy of this folder.
    */
   readonly folder: string
 }
@@ -99,8 +98,8 @@ export interface Acceptance {
   /** The `authorized_keys` line that lets the autopilot's SSH key log in. */
   readonly line: string
   /**
-   * The `authorized_keys` line to use instead of `line` if the host is a Proxmox VE node. On nodes, the autopilot's SSH
-   * key already has a forced command. A key can have only one, so this line cannot add another for SFTP.
+   * The `authorized_keys` line to use instead of `line` if the host is a Proxmox VE node. It does not restrict the key
+   * to SFTP, because the autopilot also runs commands on nodes.
    */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}

@@ -131,8 +131,8 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Skip the privilege for finding guests without backups, because that feature is optional. Also skip
-      // VM.GuestAgent.Audit, because VM.GuestAgent.Unrestricted includes it.
+      // Do not require privileges for the optional feature "finding guests without backups". Do not require
+      // VM.GuestAgent.Audit either, because VM.GuestAgent.Unrestricted includes it.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need

@@ -175,8 +175,8 @@ async function install(setup: Setup): Promise<Proof> {
   command.progress.stop()
   if (address === undefined)
     return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
-  // `autopilot install --start` exits with a nonzero code if systemd lingering is off, which means that the daemon
-  // stops at logout. That command also prints the fix.
+  // Without systemd lingering (`loginctl enable-linger`), the daemon stops at logout. `autopilot install --start` then
+  // prints the fix and exits with a nonzero code.
   const survivesLogout = exitCode === 0
   const daemonLine = survivesLogout
     ? 'daemon: running, even after you log out or reboot'
@@ -205,8 +205,8 @@ async function runStep({command, fileArgs}: Setup, id: string, ...flags: string[
     ...command.runtime,
     stdout: command.runtime.stderr,
     setExitCode: (code) => void (exitCode = code),
-    // Do not let the command lower this process's CPU priority. The process may go on to run the daemon, and could not
-    // raise its priority again.
+    // The subcommand runs in this process, which may later become the daemon. Keep it from lowering the CPU priority,
+    // because that cannot be undone.
     lowerPriority: async () => {},
   }
   const redirected = Object.create(config, {options: {value: {...config.options, runtime}}}) as Config

@@ -16,7 +16,7 @@ export interface LogEntry {
 
 /** Reads the daemon's log incrementally, across rotations. */
 export class LogReader {
-  /** How many bytes of each file were read. The key is the inode, because rotation renames the files. */
+  /** How many bytes of each log file have been read. The key is the inode, because log rotation renames the files. */
   #offsets = new Map<number, number>()
 
   constructor(private readonly file: string) {}

@@ -7,8 +7,8 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 
 /**
- * Shown before a recovery, to remind the user to pass the time of any break-in with `--before`. The autopilot needs
- * that time to exclude an intruder's backups, because they might have valid signatures.
+ * A reminder, shown before a recovery, to use `--before` if there was a break-in. An intruder's backups can have valid
+ * signatures, so they must be excluded by date.
  */
 export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and restoring them may run malicious commands.'
@@ -32,9 +32,9 @@ interface CutoffFlagValues {
 }
 
 /**
- * Parses the flags for recovering after a break-in. Returns undefined if the break-in time (`--before`) is not given.
- * That time is rounded down to seconds, so that it can be entered again exactly. Fails with `usage` if `--fingerprint`
- * or `--trust` is used without `--before`.
+ * Parses the flags for recovering after a break-in. Returns undefined without `--before`, the time of the break-in.
+ * Milliseconds are dropped, so that the user can type the same time in a later command. Fails with `usage` if
+ * `--fingerprint` or `--trust` is used without `--before`.
  * @param now ms since 1970
  */
 export function cutoffOf(flags: CutoffFlagValues, now: number): Result<Cutoff | undefined, Failure> {

@@ -24,9 +24,9 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The contents of the config files. A recovery kit for a single backup destination includes them only if that
-   * destination is a local folder. If the folder is lost, the kit's copy is needed to restore guests from a surviving
-   * Proxmox Backup Server.
+   * The contents of the config files. A recovery kit that points to a remote destination omits them. A kit that points
+   * to a local folder includes them, so that guests can be restored from a Proxmox Backup Server even if the folder is
+   * lost.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(

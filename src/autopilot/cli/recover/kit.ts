@@ -156,8 +156,8 @@ function kitDestination(
 }
 
 /**
- * Returns the password of a restic repository if it was generated automatically. Such a password is also stored next to
- * its repository, so a printed recovery kit still works if the password changes.
+ * Returns a restic repository's password if homelab generated it. A generated password is also saved next to the
+ * repository, so changing it does not require a new printed recovery kit.
  */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -181,8 +181,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // If the config files are backed up to a local folder and the guests to a Proxmox Backup Server, a disaster could
-    // destroy the config files but not the guest backups. In that case, include the config files in the recovery kit.
+    // Guest backups on a Proxmox Backup Server can outlive this machine, but a config backup in a local folder may not.
+    // With that setup, put the config files in the printed recovery kit too.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -224,8 +224,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the recovery kit's section about Proxmox storages. The section is empty if the kit already unlocks a
- * destination that holds all guest backups and an encrypted copy of the storage keys.
+ * Returns the recovery kit's section about Proxmox storages. It is empty if the kit gives access to an encrypted
+ * destination with copies of all guest backups. That destination also holds the storages' keys.
  */
 async function storageDraft(
   autopilot: Autopilot,
@@ -260,7 +260,10 @@ async function storageDraft(
   return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
 }
 
-/** Returns a reminder for each printed recovery kit that is outdated, and for each secret that is in none of them. */
+/**
+ * Returns reminders to print the recovery kit, if a printout is outdated, or if a password or encryption key has not
+ * been printed yet.
+ */
 export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<string[]> {
   const {settings} = autopilot
   const printed = printedKits(autopilot)

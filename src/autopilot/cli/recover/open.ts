@@ -22,8 +22,8 @@ import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
- * Temporary config file that lists the guests to recover. The setting `guests: all` would find none, because the new
- * cluster is still empty. This file is left out when the recovered config is installed.
+ * Temporary config file that names each guest to recover. It is needed because `guests: all` matches nothing in the
+ * new, empty cluster. It does not become part of the final configuration.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
@@ -44,13 +44,12 @@ export interface Installed {
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * Path of the temporary config file for the recovery. This is a copy of the recovered config that uses the new
-   * cluster and the recovered signing key, and lists each guest explicitly. The path is the same for every recovery
-   * from the same source.
+   * Path of the temporary config file that the recovery runs with. It is the backed-up config, edited to use the new
+   * cluster and the recovered signing key, and to list every guest. Repeating a recovery gives the same path.
    */
   readonly configFile: string
   /**
-   * The destination that the recovery bundle was read from. Absent if the config came from the recovery kit instead.
+   * The backup destination from which the config was recovered. Absent if the config came from the user's recovery kit.
    */
   readonly destination?: string | undefined
   /**
@@ -124,8 +123,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
     // mistyped key or host name would take precedence over the corrected one on the next try.
     if (read?.isErr()) yield* removeSsh()
-    // Fall back to the config files in the recovery kit, in case the folder with the backed-up configuration is lost
-    // and only a backup server is left.
+    // If the backup of the configuration cannot be found, use the copy of the config files in the recovery kit.
     const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
     const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
     const access = isLost ? undefined : named
@@ -135,8 +133,8 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const context = (await currentContext(environment, host.context))?.name
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
-    // Do not report this destination's credentials as missing from the recovered config, because the recovery kit
-    // supplied them.
+    // The recovery bundle lists the secrets that it does not contain. Drop this destination's credentials from that
+    // list, because the user's recovery kit has supplied them.
     const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
@@ -159,9 +157,8 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
 }
 
 /**
- * True if the recovery should read its configuration from the backup destination, instead of from the recovery kit.
- * After a break-in, the recovery kit's own copy is preferred, because the intruder may have replaced the one at the
- * destination.
+ * True if the recovery should read the config from the backup destination instead of the recovery kit. After a
+ * break-in, the kit is preferred, because the intruder may have tampered with the destination.
  */
 function usesDestination({config, destination = '', folder, repository}: KitContent, {cutoff}: RecoveryHost): boolean {
   if ((repository ?? folder) === undefined) return false
@@ -284,8 +281,8 @@ function writeWorkingConfig(
 }
 
 /**
- * Loads config files from a temporary folder, to avoid disturbing a recovery that may be running in the regular working
- * folder.
+ * Parses config files by writing them to a throwaway folder. `folder` itself is not touched, because another recovery
+ * may be using it.
  */
 function settingsIn(host: RecoveryHost, folder: string, files: readonly ConfigFile[]): Async<AutopilotSettings> {
   const scratch = `${folder}-${host.environment.unique()}`
@@ -301,9 +298,9 @@ function isSettings(file: ConfigFile): boolean {
 }
 
 /**
- * Returns the recovery's working folder. After a break-in, the user may retry with an earlier `--before` time. Each
- * time value gets its own folder, so that the retry does not reuse possibly forged plugins and services from the
- * previous attempt.
+ * Returns the recovery's working folder, which is different for each `--before` time. If the user picks a time after
+ * the break-in, the folder may receive the attacker's plugins and config files. A retry with an earlier time must not
+ * reuse them.
  */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`

@@ -36,9 +36,9 @@ export interface PortableConfig {
 }
 
 /**
- * Returns the config file with its services and plugins, for use on another machine. If secrets are included, each one
- * becomes a separate file. If not, inline secrets and comments are removed. The cluster login is never included.
- * @param main the path to read the config file from, which may be the saved copy that the user approved
+ * Exports the config file with its services and plugins for another machine. The cluster login is always left out. With
+ * `withSecrets`, each secret becomes a separate file. Without it, inline secrets and comments are removed.
+ * @param main the path of the config file, or of a saved copy to read instead
  * @throws file system errors if the config file cannot be read
  */
 export async function portableConfig(
@@ -98,7 +98,8 @@ interface Field {
   /** The setting's dotted path, e.g. `notifications.0.token`. */
   readonly title: string
   /**
-   * The address of the restic repository that this setting belongs to. Empty unless the setting is `environment_file`.
+   * For an `environment_file` setting, the address of the restic repository that uses the file. Empty for other
+   * settings.
    */
   readonly repository: string
   /** True if the setting's key is chosen by the user, as it is in a plugin's `options` and a request's `headers`. */

@@ -8,9 +8,9 @@ import {openRecovery} from './open.js'
 import type {RecoveryHost} from './read-bundle.js'
 
 /**
- * Rehearses a disaster recovery by planning it from the first copy destination that has a recovery bundle. The primary
- * destination is used only if there are no copies. Fails with `not-found` if no destination holds a bundle, and passes
- * on the errors of `openRecovery`.
+ * Plans a disaster recovery as a rehearsal. Uses the first readable recovery bundle in a copy destination. If no copy
+ * destination can store one, uses the primary destination. Fails with `not-found` if no destination stores bundles, and
+ * passes on the errors of `openRecovery`.
  */
 export async function rehearseRecovery(
   host: RecoveryHost,

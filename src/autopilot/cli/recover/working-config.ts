@@ -23,8 +23,8 @@ export interface DestinationConfig {
 const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
 
 /**
- * Converts a recovery kit's address and login to destination settings. A folder's backup format is detected from its
- * contents.
+ * Builds the settings of a backup destination from the address and credentials in a recovery kit. For a folder, detects
+ * whether it holds a restic repository or plain archives.
  */
 export function destinationConfig(kit: KitContent): DestinationConfig {
   const {files, folder, variables} = kit

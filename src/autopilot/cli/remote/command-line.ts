@@ -45,7 +45,7 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:validate': (flags) => flags['online'] !== true,
 })
 
-/** Resolves an alias such as `autopilot:restore` to the ID of its command, so that forwarding rules need to know only that ID. */
+/** Resolves a command alias, such as `autopilot:restore`, to the command's real ID. */
 export function canonicalId(id: string, commands: Interfaces.Config['commands']): string {
   return commands.find((command) => command.aliases.includes(id) && !command.aliases.includes(command.id))?.id ?? id
 }

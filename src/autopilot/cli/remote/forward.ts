@@ -93,8 +93,8 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
   const containerCommand = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
-  // For the recovery kit, do not suggest `--local`. The kit needs up-to-date data, which only the autopilot's container
-  // has.
+  // Do not suggest running `autopilot recovery-kit` on this machine with `--local`. The command needs up-to-date data,
+  // which only the autopilot's container has.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit

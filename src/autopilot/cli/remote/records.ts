@@ -58,8 +58,8 @@ export function recordDeployment(environment: AppEnvironment, record: Deployment
 }
 
 /**
- * Deletes a container's deployment records, so that commands run on this machine again. Fails with `config-invalid` if
- * the records cannot be read.
+ * Forgets that the autopilot was deployed to a container, so that commands are no longer forwarded there. Fails with
+ * `config-invalid` if the list of deployments cannot be read.
  */
 export function forgetDeployment(
   environment: AppEnvironment,

@@ -52,7 +52,10 @@ export function showLogin(c: Context, form: LoginForm): Response | Promise<Respo
   return c.html(<LoginPage {...form} />, form.secret === undefined ? 401 : 200)
 }
 
-/** Reduces an untrusted URL to a path and query on this server. The session prefix and any secrets are removed. */
+/**
+ * Turns an untrusted URL into a safe redirect target on this server. Keeps only the path and query, without session
+ * IDs, login codes or tokens.
+ */
 function localPage(address: string): string {
   const base = 'http://localhost'
   const url = new URL(URL.canParse(address, base) ? address : '/', base)

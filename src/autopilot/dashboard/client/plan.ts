@@ -32,8 +32,8 @@ export function followChoices(form: HTMLFormElement): void {
       return
     }
 
-    // Patch the action's preview instead of replacing it, to preserve the service name that the user has typed as
-    // confirmation. Patching also enables the confirm button again.
+    // Update the preview's DOM in place, so that any confirmation text that the user has typed is kept. This also
+    // enables the confirm button, which was disabled during loading.
     patch(plan, fresh)
     history.replaceState(null, '', url)
   }

@@ -69,6 +69,6 @@ const action = document.querySelector<HTMLFormElement>('form.action')
 if (action === null) keepFresh()
 else followChoices(action)
 
-// Save the session's URL prefix in local storage, so that the login page can resume the session. Do this last, because
-// it throws if the browser blocks local storage.
+// Remember the session's URL prefix (`/s/ID`), so that the login page can return to this session. This line comes last,
+// because it throws if the browser blocks local storage.
 localStorage.setItem('session', SESSION)

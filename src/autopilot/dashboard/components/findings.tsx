@@ -40,16 +40,14 @@ interface FindingsProps {
   readonly findings: readonly OpenFinding[]
   /** True on the overview page, where each backup problem names its service and a long list is collapsed. */
   readonly isOverview?: boolean
-  /**
-   * True if the dashboard can list the files of the backup that was kept from deletion because of a reported problem.
-   */
+  /** True if the service's backups contain files that the user can browse, as opposed to disk images. */
   readonly hasFiles?: boolean
   readonly clock: PageClock
 }
 
 /**
- * Lists unresolved backup problems. Each shows what to do next, the backup that is kept from deletion for it, and its
- * buttons.
+ * Lists unresolved backup problems, each with advice and action buttons. If an older backup is being kept so that lost
+ * data can be restored, it is shown too.
  */
 export function Findings(props: FindingsProps) {
   const {findings, isOverview} = props
@@ -72,7 +70,10 @@ export function Findings(props: FindingsProps) {
   )
 }
 
-/** Returns what is left to do after the held backup was restored to `target`, which is `/` for a restore in place. */
+/**
+ * Returns the next steps for a user who has restored an older backup after a data loss alert.
+ * @param target the folder that it was restored to, or `/` for an in-place restore
+ */
 function restoredText(target: string): string {
   const done =
     target === '/'

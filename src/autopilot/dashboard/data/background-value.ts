@@ -4,8 +4,8 @@ export interface BackgroundOptions {
   readonly clock: Pick<Clock, 'now'>
   readonly maxAgeMs: number
   /**
-   * Returns the inputs of the cached computation. The cached result is discarded as soon as any input changes (compared
-   * with `===`).
+   * Returns the values that the cached result depends on. If any of them changes (compared with `===`), the result is
+   * discarded.
    */
   readonly inputs: () => readonly unknown[]
   readonly onError: (error: Error) => void
@@ -18,7 +18,10 @@ interface Computation<T> {
   value: T | undefined
 }
 
-/** Caches a value that is slow to compute. Requests never wait for the value, and only a request starts a new computation. */
+/**
+ * Caches a value that is slow to compute. Reading it never blocks: a stale value is recomputed in the background.
+ * Nothing is computed while nobody reads it.
+ */
 export class BackgroundValue<T> {
   #last: Computation<T> | undefined
 
@@ -28,8 +31,8 @@ export class BackgroundValue<T> {
   ) {}
 
   /**
-   * Returns the cached value, and recomputes it in the background if necessary. Returns undefined if there is no recent
-   * result for the current inputs.
+   * Returns the cached value without waiting, and refreshes it in the background if needed. Returns undefined if the
+   * value is missing, too old, or was computed from data that has since changed.
    */
   latest(): T | undefined {
     const {clock, maxAgeMs, onError} = this.options

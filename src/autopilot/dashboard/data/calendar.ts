@@ -45,8 +45,8 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
   const dueTimes = firstDueTimes(autopilot, today - CALENDAR_DAYS * DAY_MS)
   const attempts = new Map<string, BackupAttempt[]>()
-  // Also read backup attempts from before the calendar's first day. They show that the service was already being backed
-  // up, so a gap at the start counts as a missing backup.
+  // The calendar shows a backup as missing only if the service was backed up before that day. To know this for the
+  // first days shown, also read earlier backup attempts.
   for (const attempt of state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS)) {
     if (!attempts.has(attempt.service)) attempts.set(attempt.service, [])
     attempts.get(attempt.service)?.push(attempt)
@@ -73,8 +73,8 @@ function statesByDay(
   // missing, because retention never deletes the newest backup.
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 
-  // In the calendar, do not show missing backups for days before the first recorded attempt. Backups may well have been
-  // made on those days: expired backups leave no record once the state database has been rebuilt.
+  // Do not mark days before the first recorded backup attempt as missed. The state database may have been rebuilt,
+  // which erases the history of expired backups.
   const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
   const backupTimes = [...stored, ...made].map(({time}) => time)
   const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)
@@ -82,8 +82,8 @@ function statesByDay(
   const missedTimes = service.backup ? dueTimes.filter((due) => due > trackedSince && !isMet(due)) : []
   const missed = [...failedTimes, ...missedTimes].map((time): DatedState => ({time, state: 'missing'}))
 
-  // For each day, later entries in this list override earlier ones. That way, a day with a stored backup is not marked
-  // as missing just because another attempt failed.
+  // Put stored backups last, so that they take precedence: a day with both a failed attempt and a stored backup shows
+  // as backed up.
   const layers = [missed, service.isGone ? [] : removed, stored]
   return new Map(layers.flatMap((layer) => [...groupByDay(layer, autopilot.settings.timeZone)]))
 }
@@ -130,8 +130,8 @@ function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since:
     if (due + GRACE_MS > timing.now()) return [...times.values()]
     const day = localDay(due, timeZone)
     if (!times.has(day)) times.set(day, due)
-    // Only the first scheduled backup of each day matters, so skip to the next day. This keeps a schedule such as
-    // "every minute" fast to evaluate.
+    // The calendar needs only one backup time per day, so skip to the next day. Stepping through a schedule such as
+    // "every minute" would be slow.
     after = due
     while (localDay(after + QUARTER_HOUR_MS, timeZone) === day) after += QUARTER_HOUR_MS
   }

@@ -78,8 +78,8 @@ export interface ServiceDetails extends ServiceRow {
   readonly runs: readonly (StepRow & Pick<RunRow, 'kind' | 'run'>)[]
   readonly history: ServiceHistory
   /**
-   * When alerts about a muted service resume, as an ISO 8601 time. Empty if they resume once the service is healthy
-   * again.
+   * Set if the service's alerts are muted. Holds the end of the mute as an ISO 8601 time, or an empty string for "until
+   * the service is healthy again".
    */
   readonly muted?: string
 }

@@ -69,8 +69,8 @@ function outageTitle(name: string, state: string | undefined): string {
 }
 
 /**
- * Returns the offline copy destinations that have a problem with at least one copy. Being offline is not enough,
- * because a backup disk can be unplugged on purpose.
+ * Returns the offline destinations that explain a problem with a backup copy. A destination whose copies are all ok is
+ * omitted, because its disk may be unplugged on purpose.
  */
 function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
   return [...offline].flatMap(([destination, detail]) => {

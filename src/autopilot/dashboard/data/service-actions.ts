@@ -17,8 +17,8 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   if (service === undefined) return []
   const applies = applicability(autopilot, view)
   const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
-  // Highlight no button here if data loss is suspected. The main action is then to restore an older backup, and that
-  // button is shown next to the warning.
+  // If data loss is suspected, the warning about it has its own highlighted restore button. Do not highlight a second
+  // button.
   const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
   const primary = preferred.find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, action]): OfferedAction => {

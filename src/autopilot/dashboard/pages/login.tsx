@@ -18,12 +18,10 @@ button{margin-top:.75rem;border-color:transparent;background:light-dark(#1f6f5c,
 `
 
 /**
- * The browser script of the login page. If the page was opened from a login link, the script submits the link's secret.
- * Otherwise it tries to resume an existing session.
- *
- * Each session has its own URL prefix, which bookmarks and links in alerts lack. To resume the session, the script
- * redirects to the prefix that `client/script.ts` saved in local storage. Applications on other ports cannot read that
- * storage.
+ * The browser script of the login page. For a login link, it submits the link's secret.
+ * A logged-in user can land here too, because bookmarks and links in alerts lack the session's URL prefix (`/s/ID`).
+ * The script then redirects to that prefix. `client/script.ts` saves it in local storage, which applications on other
+ * ports cannot read.
  */
 export const LOGIN_SCRIPT = String.raw`
 const form = document.forms[0]

@@ -80,7 +80,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
     // login.
     const needsLock = namesOf('needs-lock').some((name) => databases.includes(name))
     const lock = isAdmin && databases.length > 1 ? '--lock-all-tables' : '--lock-tables'
-    // Dump the system tables last, so that stored routines can also be loaded into a newer server version.
+    // Dump the `mysql` system database last. Loading its old tables into a newer server could otherwise prevent the
+    // stored routines of the other databases from being created.
     const schemas = hasAccounts ? [...databases.filter((name) => name !== 'mysql'), 'mysql'] : databases
     const args = [...login.args, accounts, needsLock ? lock : '--single-transaction', '--databases', '--', ...schemas]
     yield* run(shell, DUMP, {args, input: login.input, outputFile: `${folder}/${DUMP_FILE}`})
@@ -99,9 +100,9 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
 }
 
 /**
- * Decides which MySQL user accounts to include in the dump. A local server needs all readable accounts in the dump,
- * because a restore replaces its whole data directory. A remote server does not, because a restore leaves its accounts
- * in place.
+ * Decides which MySQL user accounts to dump. If the server's data directory is backed up, a restore replaces it and
+ * wipes the accounts, so they must be in the dump. A server that is only reached over the network keeps its accounts,
+ * so they are optional.
  */
 function accountsToDump(isAdmin: boolean, hasDirectory: boolean, database: string | undefined): 'all' | 'own' | 'none' {
   if (hasDirectory) return isAdmin ? 'all' : 'own'
@@ -114,8 +115,8 @@ function isSystemSchema(name: string): boolean {
 
 /** Returns the MySQL databases that have tables in the data directory, but are missing from the dump. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
-  // MySQL encodes most special characters in folder names as @ and four hex digits. Letters such as ä have shorter
-  // codes, which are not decoded here. So names are compared with every non-ASCII character replaced by `?`.
+  // MySQL escapes special characters in folder names, usually as `@` and four hex digits. Letters such as ä use a
+  // shorter code that we cannot decode. To still match such names, replace non-ASCII characters with `?` on both sides.
   const decode = (folder: string): string =>
     folder
       .replace(/@@@$/, '')
@@ -150,8 +151,8 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const source = parseVersion(settings['version'] ?? '')
     const target = yield* run(shell, SERVER_VERSION).map(parseVersion)
     const needsUpgrade = hasAccounts && source.series !== target.series
-    // MySQL cannot upgrade system tables that come from a dump, and user accounts are stored in those tables. So only
-    // MariaDB can load a dump with accounts into a newer server version.
+    // A dump with user accounts includes the server's system tables. A newer server has to upgrade those tables after
+    // loading them. MariaDB can do that, but MySQL cannot.
     const canUpgrade =
       target.product === 'MariaDB' && target.series.localeCompare(source.series, 'en', {numeric: true}) > 0
     if (source.product !== target.product || (needsUpgrade && !canUpgrade)) {

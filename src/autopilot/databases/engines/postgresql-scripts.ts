@@ -140,7 +140,10 @@ query "SELECT json_build_object(
   'isReadable', NOT EXISTS (SELECT FROM ${USER_RELATIONS} AND c.relkind = 'r' AND NOT has_table_privilege(c.oid, 'SELECT')),
   'extensionTables', ARRAY(SELECT ${TABLE_NAME} FROM ${USER_RELATIONS} AND c.oid IN (SELECT unnest(extconfig) FROM pg_extension)))"`
 
-/** Shell script that dumps the roles. Its arguments are those of `LOG_IN`, then options for pg_dumpall. */
+/**
+ * Shell script that dumps PostgreSQL's roles.
+ * $1 to $5: connection settings (see `LOG_IN`), other arguments: passed to pg_dumpall
+ */
 export const DUMP_ROLES = `${LOG_IN}
 exec pg_dumpall --no-password --roles-only --database="$PGDATABASE" $restrict "$@"`
 

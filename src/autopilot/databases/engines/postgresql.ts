@@ -33,8 +33,8 @@ const SETTINGS = z.object({
   /** The names of the dumped databases, as JSON. */
   databases: z.string(),
   /**
-   * Where the dump came from: `directory` for a local data directory, which a restore replaces, or `network` for a
-   * remote server.
+   * `directory` if the database server's data directory is local, so that a restore replaces it. `network` if the dump
+   * came from a remote server.
    */
   origin: z.string(),
 })
@@ -141,8 +141,8 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
       yield* readDump(file, shell).mapErr(blameDump)
     }
 
-    // Restoring a data directory needs the original major version of PostgreSQL. A dump of a remote server is only
-    // loaded as a test, so any version will do.
+    // Use the original PostgreSQL major version, because the application must be able to open the rebuilt data
+    // directory. Dumps of remote servers are loaded only to test them, so any version will do for those.
     const version = settings.origin === 'directory' ? settings.version : ''
     const run = (script: string, args: readonly string[], inputFile = ''): Async<string> =>
       shell.run(script, {args: [dataPath, socketFolder, version, settings.superuser, ...args], inputFile})
@@ -228,8 +228,8 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     } else if (text === 'FROM stdin;') {
       if (isInSection) firstRow = line + 1
     } else if (text === '-- load via partition root') {
-      // The dump loads the following rows through the parent of a partitioned table, so they may end up in a different
-      // partition. Do not count them, because the count might not match after a restore.
+      // Skip the row count for this table partition. A restore inserts its rows into the parent table, and PostgreSQL
+      // may then put them in a different partition.
       table = undefined
     } else {
       const [, name, schema] = /^-- Data for Name: (.*); Type: TABLE DATA; Schema: (.*); Owner: /s.exec(text) ?? []

@@ -42,12 +42,11 @@ fi`
 
 /**
  * Shell script that copies an SQLite database to the file `copy` in an empty folder. It tries three methods in order:
- * 1. A plain file copy, if the database has no journal. The copy is consistent if the contents are the same before and
- * after a moment without a writer.
- * 2. SQLite's backup, in one read transaction. Without the transaction, it would restart after every commit.
- * 3. A plain copy with the journals. This needs no tool or lock, and gives the same state as a power failure.
- *
- * A closed database in WAL mode is never opened, because that would leave `-wal` and `-shm` files behind.
+ * 1. `cp`, if the database has no journal. The copy is accepted if nobody is writing and it still matches the original.
+ * 2. SQLite's online backup. A read transaction keeps it from restarting whenever another process commits.
+ * 3. `cp` of the database and its journals. This needs no SQLite tool or lock. The copy looks like a database after a
+ * power failure.
+ * The script avoids opening an unused database in WAL mode, because SQLite would leave `-wal` and `-shm` files behind.
  * $1: database, $2: its read-only URI, $3: folder
  */
 const COPY = `${TOOLS}

@@ -17,10 +17,7 @@ const BATCH_LENGTH = 2 ** 20
 export interface FileListWriter {
   /** The parser that extracts the file list from a tar archive. The caller writes the archive's bytes to it. */
   readonly listing: TarListing
-  /**
-   * Finishes writing the archive's file list, and returns the checksums of that list. The tar parser (`listing`) must
-   * be ended first.
-   */
+  /** Finishes writing the file list, and returns its checksums. Call this only after ending the input to `listing`. */
   finish(): Promise<Checksums>
   close(): Promise<void>
 }
@@ -33,8 +30,8 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
   const flush = async (): Promise<void> => {
     const data = gzipSync(batch)
     batch = ''
-    // If writing the file list fails, report the error only at the end, in `finish`. Thrown here, a full disk would be
-    // mistaken for a malformed archive.
+    // Save a write error, such as a full disk, for `finish` to throw. This code runs inside the tar parser, where any
+    // error would be reported as a malformed archive.
     await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
   }
   return {

@@ -22,8 +22,8 @@ const manifestSchema = z.object({
   service: z.string(),
   run: z.string(),
   /**
-   * A random value that differs between the stored copies of the same backup. Absent in backups from older homelab
-   * versions.
+   * A random ID for this copy of the backup. It helps to tell a real second copy from the same file seen through
+   * another mount point. Absent in backups from older homelab versions.
    */
   nonce: text,
   configFile: text,
@@ -116,9 +116,9 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // Build an ID for the archive file, to distinguish a real copy from the same file seen through a second mount point.
-  // A real copy has a different ctime, or a different random nonce in its manifest. On filesystems such as FAT, two
-  // copies can have the same coarse ctime, so include the disk ID there.
+  // Give the archive file an ID, so that one file seen through two mount points does not count as two copies. Real
+  // copies differ in their ctime or in their manifest's random nonce. If the ctime has only whole seconds, as on FAT,
+  // add the disk ID too.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {

@@ -167,8 +167,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // `Readable.from` throws a consumer's errors into the generator that supplies the data. Give the consumer a wrapper
-  // generator, so that its errors are not mistaken for errors in reading the backup.
+  // If `sink` uses `Readable.from`, its errors are thrown into the generator that it reads. Give it a separate
+  // generator, so that they are not caught as errors in reading the backup.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

@@ -43,8 +43,8 @@ interface Pending extends Draft, Checksums {
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
   /**
-   * Checksums of the archive's file list. Undefined until that list is complete. For a copied archive, the list is
-   * completed during verification.
+   * Checksums of the list of files in the archive. Undefined until the list is written. If the archive is a copy, that
+   * happens only when it is verified.
    */
   readonly fileList?: Checksums | undefined
 }
@@ -118,8 +118,8 @@ function uploadTo(context: UploadContext): Upload {
       const draft = yield* start(source.format, source.compression, isOpaque)
       const unfinished = `${draft.archive}${UNFINISHED}`
       resumable = unfinished
-      // An interrupted attempt may have left the archive under its final name, but without a manifest. Mark that
-      // archive as unfinished again, so that the copy can resume.
+      // An archive without a manifest is left over from an interrupted copy. Rename it back to its temporary name, so
+      // that the copy can resume.
       yield* tryInFolder(at, 'write to', () => {
         const isOrphan = folder.stat(`${id}.json`) === undefined && folder.stat(draft.archive)?.isFile() === true
         if (isOrphan) folder.rename(draft.archive, unfinished)
@@ -254,8 +254,8 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
 }
 
 /**
- * Deletes the unfinished files of runs that failed or were killed.
- * @param id the backup whose files are kept, so that its copy can be continued
+ * Deletes the partial uploads of runs that failed or were killed.
+ * @param id the backup being uploaded now. Its partial files are kept, so that the upload can resume.
  */
 function removeAbandoned({autopilot}: ServiceFolder, folder: SharedFolder, currentRun: string, id: string): void {
   for (const name of folder.names()) {

@@ -75,8 +75,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // The choice of backup storage can depend on the node, and a deleted guest has no node. For the primary
-    // destination, continue without a storage in that case instead of failing.
+    // Each node can have its own backup storage, so the lookup may fail for a deleted guest, whose node is unknown.
+    // Tolerate this for the primary destination, and leave the storage undefined.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
     return ok({
@@ -114,8 +114,8 @@ function listExpected(
     const [type] = guestSelector(context.service)
     const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
     const volumes = markedVolumes(context, backups)
-    // Fail if the backups on any node cannot be listed, because a migrated guest leaves its backups on its former node.
-    // Exception: if all recorded backups were found, only the guest's current node has to respond.
+    // A migrated guest may have left backups on any node. So fail if a node does not respond, unless all known backups
+    // were found elsewhere. The guest's current node must always respond.
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))

@@ -21,17 +21,17 @@ export interface Ownership {
 }
 
 /**
- * Maximum number of guest configurations to read from backups in one scan of a storage. A backup's configuration shows
- * which guest it belongs to. The next scan checks the remaining backups.
+ * To find out which guest an unknown backup belongs to, the autopilot reads the guest configuration inside it. One scan
+ * of a storage does this for at most this many backups, and leaves the rest to the next scan.
  */
 const MAX_CONFIG_READS = 32
 
 /**
- * Decides which backup volumes belong to the service's guest. A matching VMID and service name are not enough, because
- * Proxmox VE reuses VMIDs and other servers may write to the same storage. Usually all volumes are already recorded,
- * and no request is needed.
+ * Decides which backups on a Proxmox storage really are of the service's guest. Proxmox VE reuses VMIDs, and other
+ * servers may share the storage, so a matching VMID and name are no proof. Backups that are already known need no API
+ * request.
  * @param guest undefined if it was deleted
- * @param volumes the volumes that have the guest's VMID and name the service in their notes, newest first
+ * @param volumes the backups with a matching VMID and service name, newest first
  */
 export async function ownershipOf(
   context: StorageContext,
@@ -41,9 +41,8 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // A backup belongs to this installation if its notes contain the ID of one of our runs. Do not trust the notes if the
-  // guest was deleted. Also do not trust them if that run already has a recorded backup. A run makes only one backup
-  // per storage, so a second backup with its ID must have copied notes.
+  // Our own backups have one of our run IDs in their notes, but notes can be copied. A run makes only one backup per
+  // storage, so reject a second backup with the same ID. If the guest was deleted, do not rely on notes at all.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -57,9 +56,8 @@ export async function ownershipOf(
 }
 
 /**
- * Returns the reference configuration of the service's guest. Backups of unknown origin are compared with it to see
- * whether they are of that guest. The reference comes from the newest known backup if there is one, because the live
- * guest with that VMID might be a different one by now.
+ * Returns the configuration of a service's guest, for recognizing other backups of the same guest. Prefers the
+ * configuration in the service's newest backup, because the VMID might belong to a different guest by now.
  */
 async function referenceConfig(
   context: StorageContext,
@@ -78,8 +76,8 @@ async function compareConfigs(
 ): Promise<Ownership> {
   const {state} = context.autopilot
   const [type] = guestSelector(context.service)
-  // Cache the list of backups that belong to other guests, so that they are not checked again. The list is valid only
-  // for the current guest, so it is discarded if the service's guest is replaced.
+  // Remember which backups belong to other guests, to avoid checking them again. Start over if the service now refers
+  // to a different guest.
   const key = `foreign volumes ${context.name}`
   const identity = identityOf(type, reference)
   const stored = state.rootId(key) ?? identity

@@ -22,11 +22,12 @@ const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\
 const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
 /**
- * Tests whether a Proxmox Backup Server refuses deletions, by asking it to delete a snapshot that does not exist. This
- * is safe, and works because the server checks privileges first (see `delete_snapshot` in proxmox-backup).
- * A refusal by the Proxmox VE node does not count, because root on the node can bypass it. Overwriting is not tested,
- * because the server never allows it. Fails with `not-supported` for other storage types.
- * @param stored an existing backup. The test uses its backup group, because users may prune only the groups they own.
+ * Tests whether a Proxmox Backup Server (PBS) refuses deletions, by asking it to delete a nonexistent snapshot. PBS
+ * checks privileges before it looks for the snapshot (see `delete_snapshot` in proxmox-backup).
+ * The refusal must come from PBS itself, because root on a node can bypass Proxmox VE's checks. Overwriting needs no
+ * test, because PBS never allows it. Fails with `not-supported` for other storage types.
+ * @param stored an existing backup. The test targets the same PBS backup group, because the right to delete depends on
+ * who owns the group.
  */
 export function probeStorage(context: StorageContext, stored: Receipt): Async<ProbeResult> {
   const {autopilot, pve} = context

@@ -59,9 +59,9 @@ interface BackupRead {
 }
 
 /**
- * Verifies a backup on a Proxmox storage. Usually this only checks its listing, because the API cannot read archives. A
- * `full` check also hashes the file over SSH if a checksum was recorded. A damaged backup gives the result `damaged`,
- * which is not a failure. Returns the failures of `findVolume` and `checksumOfVolume`.
+ * Verifies a backup on a Proxmox storage. The API cannot read archives, so a `routine` check uses only metadata such as
+ * the size. A `full` check also hashes the file over SSH, if a checksum was recorded. Damage is returned as the result
+ * `damaged`. Passes on the failures of `findVolume` and `checksumOfVolume`.
  */
 export function verifyBackup(context: StorageContext, receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
   return safeTry(async function* () {
@@ -208,8 +208,8 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<voi
       sink(counted(chunks)),
     )
     if (read.isErr()) {
-      // If reading the archive failed, compute its checksum separately to see whether it was modified. The read itself
-      // gave no checksum: a modified archive usually causes a decompression error, which ends the read early.
+      // A corrupted archive usually fails to decompress before its checksum is known. So after a failed read, compute
+      // the checksum separately to tell corruption from other errors.
       const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
       const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
       const isChanged = actual !== undefined && actual !== receipt.checksum

@@ -69,9 +69,9 @@ export function storageOf(
 }
 
 /**
- * During a recovery from a break-in, returns the VMID that the guest had before the break-in. Backups are then found by
- * this VMID, because the intruder might have changed the notes that normally identify them. Returns undefined at other
- * times, or if the storage is not immutable.
+ * Returns the VMID that a guest had before a break-in. The recovery finds backups by this VMID, because the intruder
+ * could have edited the service name in their notes. Returns undefined unless this is a break-in recovery from an
+ * immutable storage.
  */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
@@ -141,9 +141,9 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Identify a backup by its file name and notes. If two storages mount the same network share, they list the same
-  // file, which must not count as two copies. A real copy has different notes, because the notes include the storage
-  // name.
+  // Two storages on the same network share list the same backup file, which must not count as two copies. So build the
+  // ID from the file name and notes. Real copies get different IDs, because their notes name the storage that they were
+  // written to.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
   // copy from the original.

@@ -21,8 +21,8 @@ const MAX_LISTING_BYTES = 2e10
 type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
- * Runs the daily `restic check`: verifies the repository's structure, and reads the share of its data that is due. A
- * damaged repository is checked on every call instead of once a day. Returns the failures of `check`.
+ * Runs `restic check` once a day, or on every call if the repository is damaged. Each day's check covers the
+ * repository's structure and the next portion of its data. Returns the failures of `check`.
  * @param today in days since 1970
  */
 export function checkSlices(checked: CheckedRepository, today: number): Async<void> {
@@ -94,7 +94,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     const isListing = occasion === 'listing'
     const {fileCount, readUntil} = memory.lastScan
     const files = yield* folder.scan()
-    // The user may have repaired the repository by replacing damaged pack files, for example from a copy.
+    // If pack files have changed in a damaged repository, check it again. The user may have replaced the damaged files
+    // with intact copies.
     const mayBeRestored =
       isListing &&
       folder.damagedSnapshots().size > 0 &&
@@ -111,8 +112,8 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
     // backup changes its snapshot's tags, and restic then replaces the snapshot file.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // To detect deleted repository files, count the files whose ctime predates the last scan, and compare that with the
-    // last scan's count. Include damaged files: an overwritten file has a new ctime, but was not deleted.
+    // Count how many files from the last scan still exist, to detect deletions. They are recognized by their old ctime.
+    // Count damaged files too, because overwriting a file gives it a new ctime.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -132,9 +133,9 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
 }
 
 /**
- * Records and repairs damaged files in a local repository.
- * @param mayDefer true to postpone the repair until the next backup or check, so that a restore can still read the
- * intact parts of damaged pack files
+ * Records and repairs damaged files in a local repository. The repair removes damaged pack files, whose intact parts a
+ * restore might still need.
+ * @param mayDefer true if the repair may wait until the next backup or check
  */
 function handleDamaged(
   checked: CheckedRepository,

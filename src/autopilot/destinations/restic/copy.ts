@@ -40,8 +40,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
 
     const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
-      // When a copy fails on damaged data, restic does not say which of the two repositories is damaged. Read the
-      // source backup to find out. If it is damaged, reading it also records the damage.
+      // `restic copy` does not say whether damaged data is in the source or the target repository. Find out by reading
+      // the source backup, which also records any damage in it.
       const {message} = copied.error
       if (stream !== undefined && (UNREADABLE.test(message) || GONE.test(message))) yield* stream.read(drain)
       return err(copied.error)

@@ -92,8 +92,8 @@ export function changedDirectory(line: string): string | undefined {
 }
 
 /**
- * Returns the entries that can be reused from the file list of an earlier snapshot, because their directories have not
- * changed. They are grouped by their topmost unchanged directory.
+ * Returns the parts of an earlier snapshot's file list that are still valid. The result maps the root of each unchanged
+ * directory tree to the files in it.
  * @param changed the changed directories, including all their parents
  */
 export function unchangedSubtrees(
@@ -163,9 +163,9 @@ export function collectFiles(entries: Entries, query?: FileQuery): Async<readonl
 }
 
 /**
- * Caches the file lists of a service's backups on disk, so that the next backup can be compared with them. Listing a
- * snapshot with restic takes as long as making it, and means a full download if the snapshot is a single archive. Each
- * cache file is named after its snapshot, and has one JSON entry per line.
+ * Caches the file lists of restic snapshots on disk, for comparison with the next backup. Getting a list from restic is
+ * as slow as a backup, and a snapshot that holds a tar archive must be downloaded in full. There is one JSON Lines file
+ * per snapshot.
  */
 export class FileListCache {
   readonly #folder: string | undefined

@@ -13,8 +13,8 @@ import type {Restic} from './restic.js'
 /** Maximum number of file names in one restic command. */
 const MAX_NAMES = 2000
 /**
- * Matches the replacement characters for invalid UTF-8 in a file name. Different programs print different numbers of
- * them.
+ * Matches a run of U+FFFD characters, which replace invalid UTF-8 in a file name. The length of the run depends on the
+ * program that printed the name.
  */
 const INVALID = /\uFFFD+/g
 /**
@@ -79,9 +79,9 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
 }
 
 /**
- * Calls `onFile` for each file at or below a path in a restic snapshot. It merges the output of two commands that list
- * files in the same order: `restic dump` for contents and exact names, and `restic find` for other metadata. Passes on
- * the failures of these commands. Malformed output and errors thrown by `onFile` are converted by `sinkFailure`.
+ * Calls `onFile` for each file at or below a path in a restic snapshot. Contents and exact names come from `restic
+ * dump`, and other metadata from `restic find`. Fails if either command fails. Other errors, such as one thrown by
+ * `onFile`, give `task-failed` (`no-capacity` for a full disk).
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
   return safeTry(async function* () {
@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Advances through the output of `restic find` to the given path, and returns its entry. Entries that are skipped
-     * on the way did not appear in the output of `restic dump`, so they are passed to `onFile` without contents.
+     * Advances through the file listing from `restic find` to the given path, and returns its entry. `restic dump` has
+     * omitted any files before that path, so they are passed to `onFile` without contents.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {

@@ -93,8 +93,8 @@ export class RepositoryFolder {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
-        // Fill the file that reserves disk space with random data, which the filesystem cannot compress. Make it twice
-        // the required size, because restic's index will grow.
+        // Reserve disk space with a filler file. Use random data, so that the filesystem cannot compress it away.
+        // Reserve twice what is needed now, because restic's index will grow.
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
       })
     })

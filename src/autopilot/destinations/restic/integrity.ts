@@ -72,8 +72,8 @@ export class Integrity {
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // Add the snapshot to the list of damaged snapshots. If a read-only disk prevents saving that list, only the
-    // repository as a whole is marked as damaged, which makes all its snapshots suspect.
+    // Record this snapshot as damaged. This can fail on a read-only disk. The repository itself is still marked as
+    // damaged then, so all of its snapshots are suspect.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
@@ -128,8 +128,8 @@ export class Integrity {
   }
 
   /**
-   * Checks that the restic repository still has all the data of a snapshot. A damaged snapshot can become intact again,
-   * if a newer backup has uploaded the lost data.
+   * Checks that the restic repository still has all the data of a snapshot. Snapshots share data, so a newer backup can
+   * heal a damaged snapshot by uploading the missing data again.
    */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
@@ -194,17 +194,16 @@ export class Integrity {
   }
 
   /**
-   * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` if it does not.
-   * @param damageCount the repository's damage counter when the upload started. A higher count now means that damage
-   * was found during the upload, and its repair might have removed data that the snapshot needs.
+   * Confirms that a new snapshot is readable and complete. Otherwise fails with `check-failed`.
+   * @param damageCount how many times damage had been found in the repository before the upload. If the number has
+   * grown since, a repair may have removed data that the snapshot needs.
    */
   confirmStored(id: string, damageCount: number): Async<void> {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // If the remote repository is already known to be damaged, keep the new snapshot without verifying it. The existing
-    // damage could fail the verification, and the snapshot would then be discarded. `requireIntact` still reports the
-    // damage.
+    // Do not verify the new snapshot if the remote repository is known to be damaged. The old damage could make a good
+    // snapshot fail verification and be discarded. `requireIntact` reports the damage separately.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -231,9 +230,9 @@ export class Integrity {
   }
 
   /**
-   * Runs `restic check`, and then verifies any repository files that have changed. `restic check` is told to read the
-   * stored data, because by default it does not detect damaged pack files. Repeated calls reuse its result.
-   * @param depth `full` reads all data; `routine` reads only today's portion
+   * Runs `restic check`, or reuses its earlier result. Then verifies any repository files that have changed.
+   * @param depth how much data restic reads to find damaged pack files: everything (`full`), or one day's portion
+   * (`routine`)
    */
   #check(depth: 'full' | 'routine'): Async<void> {
     const checked = this.#checked

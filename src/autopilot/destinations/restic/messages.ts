@@ -20,8 +20,8 @@ export const NO_SPACE = /no space left on device|disk quota exceeded/i
 export const LOCKED = /`unlock` command/
 
 /**
- * Matches restic's errors for damaged or missing data. "unexpected EOF" matches only in restic's final error, not in
- * its retry messages, because a dropped connection causes it too.
+ * Matches restic's errors for damaged or missing data. Ignores "unexpected EOF" in retry messages, where it may just
+ * mean a dropped connection.
  */
 export const UNREADABLE =
   /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file|file is too short)|(?:ReadFull\(<data\/\w+>\)|StreamPack: ReadFull): unexpected EOF/
@@ -40,8 +40,8 @@ export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repos
 export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
 
 /**
- * Matches `restic check` errors about a pack file whose contents do not match the repository's index. Verifying the
- * file's checksum is not enough to detect this, because a forged pack can have a valid one.
+ * Matches the `restic check` errors for a pack file that holds different data than the index says. Such a pack may be
+ * forged, even if its own checksum is valid.
  */
 const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
 

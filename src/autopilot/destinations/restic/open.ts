@@ -21,8 +21,8 @@ export interface OpenRepository {
 }
 
 /**
- * A wildcard that matches any repository ID. The `backup adopt` command stores the wildcard as the expected ID if the
- * remote repository does not exist yet. The first backup replaces the wildcard with the real ID.
+ * A placeholder that matches any repository ID. `backup adopt` records it for a remote repository that does not exist
+ * yet. The first backup then records the real ID.
  */
 const ANY_REPOSITORY = ''
 
@@ -146,8 +146,8 @@ function register(
 }
 
 /**
- * Returns the database key for a repository's check results. If several disks are rotated at one path, the key includes
- * the disk ID, except for the first disk.
+ * Returns the key under which a repository's check results are stored. Users can swap several disks at the same path.
+ * The first disk uses the plain key, and each further disk appends its ID.
  */
 function memoryKey({state}: Autopilot, {address, local}: RepositoryLocation): string {
   const medium = local?.marker.medium

@@ -117,8 +117,8 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // restic's error messages for a damaged backup vary by version, so an unrecognized error might also mean damage.
-      // Rule that out only if the error names the folder being restored to.
+      // The error is not a known sign of damage, but restic's messages vary by version. So still suspect the backup,
+      // unless the error names the restore's target folder.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is

@@ -33,8 +33,8 @@ export interface CheckedRepository {
   /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
   /**
-   * A message saying that verification of the repository is postponed until the next backup. Set if so much data has
-   * changed that verifying it now would keep a user waiting for the list of backups.
+   * A message saying that verification is postponed until the next backup. Listing backups normally verifies changed
+   * repository files, but skips this if it would take too long.
    */
   unread?: string | undefined
   /** True if this process has checked the repository, and the latest check found that all snapshots are complete. */
@@ -190,12 +190,13 @@ export function incompleteSnapshots(checked: CheckedRepository): Async<string[]>
 export function snapshotsUsing(repository: Repository, damaged: readonly StoredFile[]): Async<string[]> {
   return safeTry(async function* () {
     if (damaged.length > MAX_SEARCHED_PACKS || damaged.some(({kind}) => kind !== 'data')) return ok([])
-    // Disable the cache, so that `restic find` also reports the snapshots whose directory data is unreadable.
+    // restic caches directory data, which would hide damage to that data in the repository. Disable the cache, so that
+    // `restic find` reports all affected snapshots.
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // A damaged pack file might contain the data of another pack. `restic find` would then list the snapshots that use
-    // the other pack. So discard its result if it mentions a pack that is not on the damaged list.
+    // If a pack file was overwritten with another pack's data, `restic find` lists the wrong snapshots. Its output then
+    // names a pack that was not searched for, so discard the result in that case.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

@@ -92,8 +92,8 @@ export class Repository {
   }
 
   /**
-   * Treats the restic repository as writable, without testing it. Call this before a write: a test is unnecessary then,
-   * because the write itself fails if the credentials are read-only.
+   * Skips the usual test of whether the restic repository is writable. Call this before a write, which would fail
+   * anyway with read-only credentials.
    */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
@@ -135,16 +135,15 @@ export class Repository {
 
   /**
    * Replaces the tags of a restic snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
-   *
-   * This does not verify the retagged snapshot, which someone with write access to a local repository could have
-   * forged. The caller must record the expected signature with the new ID, so that a later check can detect a forgery.
+   * The new snapshot is not verified, and anyone who can write to a local repository could swap it for a fake. The
+   * caller must record which signature the new snapshot should have, so that a later check can detect a swap.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // Retagging creates a snapshot with a new ID, which must be found afterwards. Note the existing IDs first, so
-        // that a damaged older duplicate is not mistaken for the new snapshot.
+        // `restic tag` gives the snapshot a new ID, which we must look up afterwards. Remember the existing IDs, so
+        // that the lookup cannot pick an old, damaged copy of the same snapshot.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])

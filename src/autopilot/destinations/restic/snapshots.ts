@@ -149,8 +149,8 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 }
 
 /**
- * Signs the tags of a restic snapshot before it is uploaded. The snapshot's contents are not known yet, so the
- * signature does not cover them, and an attacker could copy it to a forged snapshot. `isContested` detects such copies.
+ * Signs the tags of a restic snapshot before its upload. The signature cannot cover the contents, which are not known
+ * yet. An attacker could therefore reuse the signature on a forged snapshot, which `isContested` detects.
  */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
@@ -161,8 +161,8 @@ export function signedInAdvance(
 }
 
 /**
- * True if two snapshots with different contents have the same signature, so that one of them is forged. This is
- * possible only for signatures made before the upload, which do not cover the contents.
+ * True if another snapshot has the same signature but different contents, which means that one of the two is forged.
+ * Only snapshots signed before their upload can be forged this way, because their signature covers just the metadata.
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
@@ -174,8 +174,8 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // Distrust a snapshot that was signed before its upload and later modified by `restic rewrite` or `restic repair
-  // snapshots`. These commands remove data without invalidating the signature, which does not cover the contents.
+  // A signature made before the upload does not cover the snapshot's contents. It stays valid even if `restic rewrite`
+  // or `restic repair snapshots` removes files. So treat such a snapshot as unsigned once it has been rewritten.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
@@ -203,26 +203,27 @@ function signedText(snapshot: SnapshotRecord): string {
 }
 
 function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonly string[]): object {
-  // `restic snapshots` sorts the paths by their bytes, but the stored snapshot has them in their original order.
+  // Sort the paths as `restic snapshots` does. The raw snapshot has them unsorted, and the signature must be the same
+  // for both forms.
   const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
   const fields = {hostname, paths: sorted, tags: tags.toSorted()}
-  // If a snapshot is signed before its upload, sign its time as a number instead of as text. restic may store the time
-  // in a different text format, which would invalidate the signature.
+  // Some snapshots are signed before restic creates them. restic may then reformat the timestamp text and break the
+  // signature, so sign the time as a number.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
 }
 
 function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
   if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
-  // Older snapshots list their contents in a `parts` tag instead of the `summary` tag. If both tags are missing, use
-  // the snapshot's paths.
+  // Older homelab versions wrote no `summary` tag. Read the list of backed-up items from their `parts` tag, or else use
+  // the paths that restic recorded.
   const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
   return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
 }
 
 /**
- * Encodes a backup's summary as restic tags, dropping entries until it fits on a command line. Reported problems are
- * dropped last, because they record which backups must not be deleted.
+ * Encodes a backup's metadata as restic tags. The tags must fit on a command line, so long lists are shortened. The
+ * list of problems is shortened last, because it protects older backups from being pruned after a data loss.
  */
 function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
   let summary: Summary = defined({baselines, components, findings, warnings})

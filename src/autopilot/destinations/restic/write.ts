@@ -104,8 +104,8 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
     let outcome = yield* backUp(writing, [...base, ...selection], options)
-    // One reason for restic to report an incomplete backup is damage to the parent snapshot that it was based on. If no
-    // deleted files explain the report, repeat the backup without a parent.
+    // restic reports an incomplete backup if files vanish while it runs, but also if the parent snapshot is damaged. If
+    // no files vanished, retry without a parent.
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
@@ -233,8 +233,8 @@ export function backUp(writing: WriteContext, args: readonly string[], options: 
 }
 
 /**
- * True if it is quicker to list only the changed directories than the whole restic snapshot. False if restic has not
- * reported all changed directories.
+ * True if restic has named every changed directory, and there are only a few. Listing just those is then faster than
+ * listing the whole snapshot.
  */
 function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories
@@ -282,9 +282,8 @@ function listSnapshot(
 }
 
 /**
- * Loads the snapshot that restic has just created, to get its full ID. restic 0.14 reports only the first 8 digits.
- * Call this immediately, before anyone with the password has time to forge a snapshot with the same 8 digits.
- *
+ * Looks up the full ID and metadata of a new snapshot. restic 0.14 prints only an 8-digit ID prefix. Call this right
+ * after the backup, before an attacker can forge a snapshot with the same prefix.
  * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has disappeared.
  */
 export function loadSnapshot(

@@ -23,8 +23,8 @@ export interface AllowedResources {
 }
 
 /**
- * Decides whether an element of a libvirt VM definition is allowed. The value `contents` allows the element and
- * everything inside it. With any other rule, each child element needs its own rule.
+ * A rule that allows an XML element in a libvirt VM definition. `contents` allows the element and all its children. A
+ * function decides only about the element itself, so its children need their own rules.
  */
 type Rule = 'contents' | ((element: Element, allowance: AllowedResources) => boolean)
 

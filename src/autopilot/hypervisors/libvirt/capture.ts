@@ -116,9 +116,8 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
     // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Passthrough devices are always left out of a backup, but older homelab versions did not record that. After a backup
-  // by such a version, the devices would wrongly look newly left out, so mark them as intended. Such a backup is
-  // recognized by its missing VM UUID.
+  // Passthrough devices are never backed up, but older homelab versions did not list them as skipped. Avoid a false
+  // "newly skipped" warning in the first backup after an upgrade. Backups by those versions have no VM UUID.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

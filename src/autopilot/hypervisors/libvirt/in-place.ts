@@ -45,8 +45,8 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
           yield* checkOff(service, domain)
-          // During `--undo`, do not export the VM's current definition over an existing definition file. An interrupted
-          // undo may already have put the pre-restore definition in that file.
+          // The next step exports the VM's current XML definition to a file. Skip it during `--undo` if the file
+          // exists: an interrupted undo may have put the old definition there, and it must not be overwritten.
           if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
           return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
         }),
@@ -141,10 +141,10 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // On Unraid, allow the restore to write to this VM's folder in the share that holds VM disks. Do so only if the
-    // share exists, because it is missing while the array is stopped.
-    // Allow the VM's folder rather than the whole share, because the share can be a symbolic link. A restore follows a
-    // link only if it is above the allowed folder.
+    // On Unraid, allow the restore to write to the VM's folder in /mnt/user/domains. That share must exist: it is
+    // missing while the disk array is stopped.
+    // Allowing the whole share would not work. The share can be a symbolic link, and a restore follows links only in
+    // the parent directories of an allowed path.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -166,9 +166,9 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
 }
 
 /**
- * Fails with `refused` if a restore would overwrite the files of another libvirt VM. Also fails if the backed-up VM has
- * been renamed, because it might still be running under its new name.
- * @param own the current files of the VM to restore; other VMs are allowed to share these
+ * Fails with `refused` if a restore would overwrite a disk of another libvirt VM. Also refuses if the VM was renamed
+ * after the backup, because it might be running under its new name.
+ * @param own the files that the VM uses now. They may be overwritten even if other VMs share them.
  */
 function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
   return safeTry(async function* () {

@@ -6,14 +6,15 @@ import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
-// An overlay is a qcow2 file that receives all writes to a disk, so that the images below it stay unchanged. A disk can
-// have this chain of images:
+// An overlay is a qcow2 file that receives all writes to a disk, so that the images below it stay unchanged. The
+// autopilot adds one before each update, and a temporary one during a backup:
 //
-// DISK <- DISK.homelab-RUN (one per update snapshot) <- *.homelab (during a backup)
+// DISK <- DISK.homelab-RUN (update) <- *.homelab (backup)
 //
-// An update's overlay is kept for as long as that update's saved state file exists. All other overlays are merged into
-// the image below them. Overlays are not registered as libvirt snapshots, because libvirt before 9.9 cannot revert to
-// external snapshots.
+// Each update also saves the VM's UEFI and TPM state to a file. Cleanup keeps the overlays that still have such a file,
+// and merges the others into the image below.
+//
+// Overlays are not registered as libvirt snapshots, because libvirt before 9.9 cannot revert to external snapshots.
 
 const BACKUP_SUFFIX = '.homelab'
 const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
@@ -101,9 +102,8 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
 }
 
 /**
- * Returns the qcow2 overlays that the autopilot has added to a disk, followed by the image directly below them. The
- * list ends at the first snapshot made by the user, because the images below that snapshot must stay unchanged. Passes
- * on the failures of `chainOf`.
+ * Returns the autopilot's qcow2 overlays at the top of a disk's backing chain, together with that chain. Overlays below
+ * a user's own snapshot do not count, because they must stay unchanged. Passes on the failures of `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')

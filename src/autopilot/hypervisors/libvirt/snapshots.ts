@@ -114,8 +114,8 @@ function keep(domain: Domain, run: string): Async<RollbackPoint> {
     if (allowsInternalSnapshot(definition))
       return domain.virsh('snapshot-create-as', '--name', point.id, '--atomic').map(() => point)
 
-    // Delete the saved UEFI and TPM state of updates that no longer have a disk overlay. An in-place restore removes
-    // the overlays, but leaves these files behind.
+    // An update snapshot consists of qcow2 overlays and a file with the VM's UEFI and TPM state. An in-place restore
+    // removes only the overlays, so delete any orphaned state files.
     const unused = (yield* savedRuns(domain, definition)).filter((saved) => !runs.includes(saved))
     yield* deleteStates(domain, definition, unused)
     const {nvram, tpm} = yield* firmwareStateOf(host, definition)
@@ -136,8 +136,8 @@ function revertInternal(domain: Domain, {id}: RollbackPoint): Async<void> {
 }
 
 /**
- * Rolls the disks back to before an update, by emptying that update's qcow2 overlays and deleting newer ones. The
- * rollback point is kept, so this can be repeated.
+ * Rolls a VM's disks back to before an update. All writes since then are in qcow2 overlays, so this empties the
+ * update's overlays and deletes newer ones. The rollback can be repeated later.
  */
 function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
   const {host, name} = domain

@@ -29,7 +29,7 @@ export class ArchiveCheck {
   update(chunk: Uint8Array): void {
     this.bytes += chunk.length
     for (const piece of this.#splitter.split(chunk)) {
-      // A full block outside of any file must be the tar end-of-archive marker. It cannot be the padding after a file,
+      // Detect tar's end-of-archive marker by its size. The only other bytes outside of headers and files are padding,
       // which is always shorter than a block.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue

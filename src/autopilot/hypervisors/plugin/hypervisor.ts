@@ -32,7 +32,7 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
   const {guest = service.name, name} = service
   const host = new PluginHost(service.plugin!, autopilot.programs)
   const subject = {host, guest, service: name}
-  // Restoring to a folder uses neither the plugin nor its hypervisor, so it works even if both are lost.
+  // Restore to a folder with the ordinary file restorer. That works even if the hypervisor and its plugin are gone.
   const files = fileRestorer(service, {paths: async () => okAsync([])}, autopilot)
   return {
     ...pluginCapturer(host, guest, service),

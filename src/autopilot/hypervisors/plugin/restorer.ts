@@ -96,8 +96,8 @@ export function restoreGuest(
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // If the temporary guest of an interrupted restore is gone, import the backup again. The guest might already have
-    // been renamed to its final name, but it might also have been deleted.
+    // A restore imports the backup under a temporary guest name. If that guest is gone after an interruption, we cannot
+    // tell whether it was renamed or deleted, so import again.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged

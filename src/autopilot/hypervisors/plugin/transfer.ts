@@ -13,11 +13,10 @@ import {isReplicaAtFault, tryFiles} from '../../sources/unpack.js'
 import {ArchiveCheck} from './archive-check.js'
 import {PluginHost} from './host.js'
 
-// Plugins exchange data through a named pipe, which any program can open. An extra file descriptor would not work,
-// because Node creates it as a socket, which cannot be opened as /dev/fd/3.
-//
-// A helper process (the relay) copies data to or from the pipe. Opening the pipe directly would block a thread in
-// Node's thread pool.
+// Guest data goes to and from a plugin through a named pipe. Passing /dev/fd/3 would not work: Node creates extra file
+// descriptors as sockets, which cannot be opened by path.
+// Opening a named pipe would block one of Node's worker threads, so a helper process (the relay) opens it and copies
+// the data.
 
 /**
  * Shell script that copies a named pipe to stdout. The script also holds the pipe's write end open until stdin closes.

@@ -86,8 +86,8 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     if (formerName === undefined || formerName === guest.name) return ok()
     const current = yield* pve.repository(GuestRepository).config(guest)
     const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
-    // Use the UUID or MAC addresses to tell a renamed guest from a new one. The creation time would not work, because a
-    // clone inherits it from its template.
+    // The VMID now has a different guest name. Compare the UUID or MAC addresses to see if it is still the same guest.
+    // Creation times are unreliable, because clones inherit them.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
@@ -110,8 +110,8 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // There is no conflict if the lookup of the other service's guest fails, for example because several guests have that
-  // name.
+  // Report a conflict only if the other service really resolves to a guest. It does not if, for example, several guests
+  // share its name.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} is now used by another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

@@ -8,8 +8,8 @@ import {deployAllows, type DeployOption, type ServiceSettings} from '../../setti
  */
 export const DEPLOYED_USER = 'homelab-autopilot@pve'
 /**
- * The pools in which the autopilot's API token may create guests. Pools are used instead of VMID ranges, because
- * deleting a guest also deletes the permissions on its VMID (see `remove_vm_access` in pve-access-control).
+ * The resource pools in which the autopilot's API token may create guests. Permissions on individual VMIDs would not
+ * last, because Proxmox VE removes them when the guest is deleted (`remove_vm_access` in pve-access-control).
  */
 export const TEST_POOL = 'homelab-autopilot-tests'
 export const RESTORE_POOL = 'homelab-autopilot-restores'

@@ -14,9 +14,9 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The UID mapping is the only raw LXC option that a restore test keeps. Proxmox VE sets the owners of the restored
- * files by this mapping, so the container needs it to access them. The exception is a restore with an API token, which
- * ignores the mapping (pve-container, `create_vm`).
+ * The only `lxc.*` option that restore tests keep. Proxmox VE applies this UID mapping to the restored files, so the
+ * container cannot access them without it. Restores with an API token do not apply the mapping (pve-container,
+ * `create_vm`).
  */
 const ID_MAP = 'lxc.idmap'
 const DISK: Readonly<Record<GuestType, RegExp>> = {

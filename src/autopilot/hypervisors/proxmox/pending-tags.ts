@@ -8,17 +8,17 @@ import type {Async} from '../../catalog/payload.js'
 const PREFIX = 'pending tags: '
 
 /**
- * Returns options that temporarily store a new container's tags in its notes. `applyPendingTags` sets the real tags
- * later. Setting tags needs the pool's privileges, which apply only after the container has been created in the pool
- * (`assert_tag_permissions` in pve-guest-common).
+ * Returns options that put a new container's tags into its notes, until `applyPendingTags` turns them into real tags.
+ * The API token cannot set tags at creation: its permission comes from the resource pool, and the container is not a
+ * member yet (`assert_tag_permissions` in pve-guest-common).
  */
 export function pendingTags(tags: readonly string[]): Record<string, string> {
   return {description: PREFIX + tags.join(';')}
 }
 
 /**
- * Sets the tags that were stored in a container's notes when it was created, and returns the updated container. Fails
- * if the API request fails.
+ * A new container cannot be tagged during its creation, so its tags are first saved in its notes. This turns them into
+ * real tags, and returns the updated container. Fails if the API request fails.
  */
 export function applyPendingTags(pve: Pve, guest: Guest): Async<Guest> {
   return safeTry(async function* () {

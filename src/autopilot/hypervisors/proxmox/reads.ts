@@ -43,8 +43,8 @@ export class ClusterReads {
   }
 
   /**
-   * Finds the guest of a service. The first lookup asks for just that guest. Lookups of other guests share one cached
-   * list of the whole cluster. Returns the failures of `GuestService.find`.
+   * Finds the guest of a service. The first guest is requested on its own. For any further guests, the cluster's guest
+   * list is fetched once and cached. Returns the failures of `GuestService.find`.
    */
   guest(service: ServiceSettings): Async<Guest> {
     const {pve} = this
@@ -115,11 +115,9 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. The list might omit backups whose notes do not name the
-   * service.
-   * The first call asks for just one guest, to test quickly whether the storage responds. Calls for other guests share
-   * one listing of the whole storage. That listing can time out on a large server, in which case each guest gets its
-   * own request.
+   * Lists the backups of a service's guest on a storage. May omit backups whose notes do not name the service.
+   * The first guest is queried alone, as a quick test that the storage responds. Later guests share one listing of the
+   * whole storage. If that times out, they are queried alone too.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])

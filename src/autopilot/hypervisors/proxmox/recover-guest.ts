@@ -27,9 +27,8 @@ export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
 }
 
 /**
- * Restores a guest on a rebuilt cluster, and leaves it stopped. It first records the existing Proxmox restore tasks. If
- * the process is killed, a retry treats any additional task as its own, and resumes from there. Fails with a
- * `RestoreFailure`.
+ * Restores a guest on a rebuilt cluster, and leaves it stopped. If an interrupted attempt has already started a Proxmox
+ * restore task, waits for that task and continues from there. Fails with a `RestoreFailure`.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
   const {context, options, pve, service, ssh, volume} = attempt
@@ -73,8 +72,8 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true
     return plan.apply(options)
-    // Mark the failure as partial if the restore has begun. This keeps the backup archive that was uploaded to the
-    // node, so that a retry does not transfer it again.
+    // If the restore failed after it began, set `isPartial`. The uploaded archive then stays on the node, so that a
+    // retry need not upload it again.
   }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
 }
 

@@ -9,8 +9,8 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Returns the guests whose restore needs root access that neither the API login nor SSH provides. Access is tested on
- * each guest's node, or on another node if that one is offline. Returns undefined if the cluster is unreachable.
+ * Some guests can only be restored by root. Returns those for which the autopilot has no root access, through either
+ * the API or SSH. If a guest's node is offline, tests another node. Returns undefined if the cluster is unreachable.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,
@@ -22,8 +22,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // If the autopilot runs in its own container on the cluster, skip the guests that it is not allowed to restore in
-    // place. Its access does not matter for those, because the administrator restores them with their own login.
+    // An autopilot that runs in its own container may overwrite only the guests that `restore_in_place` allows. Check
+    // its access for those guests only. The administrator restores the others with their own login.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)

@@ -32,8 +32,8 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Rewrites the error for a guest whose settings only root can restore. The default error suggests setting up SSH,
-  // which does not help if the real obstacle is the `deploy.restore_as_root` setting.
+  // Some guest settings can be restored only by root, and the usual error then suggests setting up SSH. If
+  // `deploy.restore_as_root` forbids the restore anyway, report that instead.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -184,8 +184,8 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // If an older homelab version started this restore, the recorded backup ID might name the Proxmox volume to which
-    // that version uploaded the backup. Restore from that volume directly.
+    // When a restore is resumed, the backup ID may already be a Proxmox volume ID. Older homelab versions saved it that
+    // way after uploading the backup. No new upload is needed then.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

@@ -35,7 +35,7 @@ import {AgentlessVms} from './silent-vm.js'
 const MAX_TASKS = 1000
 const AGENT_ON = /^1\b|\benabled=1\b/
 const RESTORES: ReadonlySet<string> = new Set(Object.values(RESTORE_TASKS))
-/** Matches the guest options that only root@pam can remove, although an API token can restore a guest that has them. */
+/** Matches the guest options that an API token can restore but not remove. Removing them requires root@pam. */
 export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
 /** Matches the errors that QEMU prints if the node has too little free memory to start a VM. */
 const NO_MEMORY = /cannot allocate memory|out of memory|hugepage/i
@@ -110,8 +110,8 @@ export class TestGuests extends Service {
    * the guest is stopped or deleted.
    */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // A restore test can always run commands in a restored container. A VM needs a guest agent for that, so its `shell`
-    // status is unknown until the original VM has been queried.
+    // The defaults for when the original guest cannot be inspected. For a VM, it is then unknown whether the test can
+    // run commands, because that needs a guest agent. Containers need no agent.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -179,8 +179,8 @@ export class TestGuests extends Service {
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // Allow VMs to be restored as root over SSH, because PCI passthrough requires root. Always restore containers
-      // through the API, so that Proxmox VE checks the permission to create privileged containers.
+      // Only VMs may be restored as root over SSH, which those with PCI passthrough need. For containers, root would
+      // bypass Proxmox VE's permission check for privileged containers, so they always use the API.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
@@ -274,8 +274,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // The test guest did not start. Blame the backup only if the Proxmox start task failed for a reason other than low
-    // memory. An error before the task starts means that the node lacks something, such as an ISO image or a bridge.
+    // A failed start is not always the backup's fault. The node may be out of memory, or may reject the request because
+    // it lacks an ISO image or a bridge. Report those cases as "not testable".
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))
@@ -310,9 +310,9 @@ export class TestGuests extends Service {
 }
 
 /**
- * True if a restore test can boot the VM while its disks are still being restored (live restore). This needs a Proxmox
- * Backup Server. The VM must also have no access to the host, such as passed-through devices. Network cards are
- * allowed, because the restore disconnects them.
+ * True if a restore test can boot the VM while its disks are still being restored (live restore). The backup must be on
+ * a Proxmox Backup Server, and the VM must not use host resources such as passed-through devices. Network cards do not
+ * count, because the restore disconnects them.
  */
 function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}

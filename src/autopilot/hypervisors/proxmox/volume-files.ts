@@ -71,9 +71,9 @@ export function parseChecksum(output: string): Result<string, Failure> {
 }
 
 /**
- * Streams a backup file from its node to `sink`, piped through a filter command. A failure is marked `isUnreadable`
- * unless the sink caused it.
- * @param withChecksum also return the SHA-256 of the entire file, as it was read for this stream
+ * Streams a backup file from its node through a filter command to `sink`. Failures on the reading side have
+ * `isUnreadable` set.
+ * @param withChecksum also return the SHA-256 of the whole unfiltered file, computed in the same pass
  */
 export function streamVolume(
   autopilot: Autopilot,
@@ -88,8 +88,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If the stream's consumer failed midway, report its error. If it failed only after the stream ended, a failed read
-    // might have truncated its input, so a read error takes precedence.
+    // If the consumer failed in the middle of the stream, report its error. If the stream had already ended, check for
+    // a read error first, because truncated input might be the real cause.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

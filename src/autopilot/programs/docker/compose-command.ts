@@ -8,8 +8,11 @@ import type {ComposeInvocation} from './compose-project.js'
 import {DEFAULT_FILES} from './invocations.js'
 
 /**
- * Shell script that prints three things: which Compose program is installed, the project name that Compose v1 derives
- * from the folder $1, and whether the files in the other arguments use $PWD.
+ * Shell script that prints:
+ * - whether `docker compose` or `docker-compose` is installed
+ * - the project name that Compose v1 would use
+ * - whether any of the files uses $PWD
+ * $1: project folder, other arguments: the files to check
  */
 const PREPARE = `
 if docker compose version >/dev/null 2>&1; then printf 'plugin\\0'

@@ -55,8 +55,8 @@ export function applicationPaths(
       // If a Compose service has no container yet, its bind-mounted folders are allowed to be missing. Docker creates
       // them only at the first start.
       ...notCreated.flatMap(({binds}) => binds),
-      // Back up the whole folder that holds a Portainer stack's relative bind mounts. If each mount were backed up
-      // separately, an empty one would be reported as a problem.
+      // For a Portainer stack, back up the parent folder of relative bind mounts such as `./data`. Listing each mount
+      // as its own path would cause a false alert whenever one is empty.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
       ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
     ]
@@ -83,7 +83,7 @@ export function applicationPaths(
 
 /**
  * Returns the host paths of an application's Docker volumes.
- * @param required Compose services that have no container now, but whose volumes must exist
+ * @param required Compose services that currently have no container. The call fails if one of their volumes is missing.
  */
 function volumePaths(
   application: Application,
@@ -102,8 +102,8 @@ function volumePaths(
     }
 
     const volumes = existing.filter(({options, path}) => options['type'] !== 'tmpfs' && !isExcluded(path))
-    // Docker mounts a volume that has its own device only while a container uses it, so check that it is mounted now.
-    // Volumes that bind a host folder are always readable, and need no check.
+    // Docker mounts a volume on an NFS share or a block device only while a container uses it. Check that these volumes
+    // are mounted now.
     const devices = volumes.filter(
       ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
     )

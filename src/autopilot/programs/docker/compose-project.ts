@@ -74,8 +74,8 @@ export interface Container {
   readonly id: string
   readonly name: string
   /**
-   * The name of the container's Compose service. Absent if Compose did not create the container: it came from `docker
-   * run`, or another container created it with the project's label.
+   * The name of the container's Compose service. Absent if Compose did not create the container, even if it has a
+   * Compose project label.
    */
   readonly service?: string
   /** Name of the Compose project that the container belongs to. */
@@ -198,8 +198,8 @@ export function keptImages(service: string): string {
 }
 
 /**
- * Returns the local Docker image name for downloaded updates that are still too new to install (see the `min_age`
- * setting). Each image's tag is its ID.
+ * Returns `homelab-waiting/SERVICE`, the local name for Docker images that are pulled but still too new to install
+ * (`min_age`). Each image is tagged with its own ID.
  */
 export function waitingImages(service: string): string {
   return `homelab-waiting/${nameComponent(service)}`

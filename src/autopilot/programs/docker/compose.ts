@@ -35,7 +35,10 @@ export interface ComposeProject extends ComposeLocation {
 
 /** A Compose project as described by its container labels, before Compose has read its files. */
 export interface LocatedProject {
-  /** The Compose options of the project. Its name is empty if only Compose itself can determine it. */
+  /**
+   * The options for running `docker compose` on this project. The project name is empty if it is unknown until Compose
+   * reads the files.
+   */
   readonly invocation: ComposeInvocation
   /** The project's Compose files, env files and folders that do not exist on the host. */
   readonly missing: readonly string[]
@@ -55,9 +58,10 @@ elif [ -e "$1" ]; then printf 'file\\0%s\\0' "$(readlink -f -- "\${1%/*}/")/\${1
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
 /**
- * Reads a Compose project, running or not, with the options it was started with: those in its container labels, or else
- * the last saved ones. Fails with `not-found` if its files are gone, with `not-supported` without Docker or Compose,
- * and with `config-invalid` if several projects were started from `path`.
+ * Reads a Compose project, even if it is stopped. The Compose options come from its containers' labels, or from a saved
+ * copy if the containers are gone.
+ * Fails with `not-found` if its files are gone, `not-supported` without Docker or Compose, and `config-invalid` if
+ * several projects were started from `path`.
  */
 export async function readProject(
   location: ComposeLocation,
@@ -195,8 +199,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // If a Compose service currently has no container, keep the mounts that were recorded for it earlier. The service
-  // might still be part of the project, because `docker compose down` removes containers one by one.
+  // Remember the mounts of Compose services whose containers are gone. This code may run in the middle of `docker
+  // compose down`, so a missing container does not mean that its service was removed from the project.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

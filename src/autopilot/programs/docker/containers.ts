@@ -112,8 +112,8 @@ export async function withFinishedJobs(
 }
 
 /**
- * Removes the labels that a container inherited from its image. They are unreliable: an image built by Compose carries
- * the name of the project that built it, and an image author can set any label, even one that points to a file.
+ * Removes the labels that a container inherited from its image, because they can mislead. For example, they may name
+ * the Compose project that built the image, or any file path that the image's author chose.
  */
 function ownLabels(labels: Labels, inherited: Labels): Labels {
   const isOwn = (name: string): boolean => labels[name] !== undefined && labels[name] !== inherited[name]

@@ -15,9 +15,8 @@ const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; prin
 const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 
 /**
- * Fails with `conflict` if `docker compose up` would change a container's mounts or drop one of its variables. This can
- * happen if the Compose files use variables from the shell that started the container, because Docker does not record
- * those.
+ * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
+ * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -89,8 +88,9 @@ function lostVariables(
 }
 
 /**
- * Finds the variables that Compose files use but no env file defines. Each result key says where a variable is used:
- * `SERVICE` for a Compose service's image name, or `SERVICE KEY` for its environment entry KEY.
+ * Finds the variables that Compose files use but no env file defines. For the Compose service `web`:
+ * - `image: app:$TAG` gives the map entry `web` → `TAG`.
+ * - The environment entry `TZ=$ZONE` gives `web TZ` → `ZONE`.
  */
 function undefinedVariables(
   {host, invocation}: ComposeProject,

@@ -18,7 +18,10 @@ export const DEFAULT_FILES = ['compose', 'docker-compose'].flatMap((name) =>
 )
 const STANDARD_INPUT = ['-', '/dev/stdin']
 
-/** Maximum number of files read from a container label, which limits the work that a hostile label can cause. */
+/**
+ * Compose lists a project's files in container labels. Use at most this many, because a malicious label could list
+ * thousands.
+ */
 const MAX_FILES = 50
 const MAX_COMMAS_IN_PATH = 3
 
@@ -90,9 +93,8 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
     const hasDefault = defaults.filter((file) => isFile(file)).length > 0
 
     const labeled = resolveList(fileList, locate, isFile)
-    // A container's label can name a Compose file that has since been renamed, often from docker-compose.yml to
-    // compose.yaml. So if the label lists only Compose's default file names and one of those files is gone, use the
-    // files with default names that the folder has now.
+    // The Compose file may have been renamed since the container was created, for example from docker-compose.yml to
+    // compose.yaml. If the container used only default file names, look for those defaults in the folder again.
     const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
     const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
     // The list of env files in the container's label can be wrong. It might include a default `.env` file that does not
@@ -131,8 +133,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a container that manages Docker, such as Portainer. Only such containers are searched for Compose files. The
- * autopilot runs these files as root, so an ordinary container could use one to take over the host.
+ * True for a container that manages Docker, such as Portainer. Compose files are trusted only from such containers. The
+ * autopilot runs them as root, so any other container could take over the host by planting one.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>
@@ -150,8 +152,8 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Infers the directory in which Compose v1 was run, because the paths in its container labels are relative to that
- * directory. If such a path contains `..`, some folder names are unknown, and `_` stands in for them.
+ * Infers the directory in which Compose v1 was run, because the paths in its labels are relative to it. Unknown folder
+ * names become `_`: the project `/srv/app` with the file `../compose.yml` gives `/srv/app/_`.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')

@@ -4,9 +4,7 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../program.js'
 import type {Container} from './compose-project.js'
 
-/**
- * Maximum run time of a one-shot job. A container that ran longer counts as a server, which a reboot may have stopped.
- */
+/** An exited container that ran longer than this is treated as a stopped server, not as a completed one-off job. */
 const MAX_JOB_SECONDS = 3600
 
 /** Shell script that prints the IDs of exited containers that look like one-shot jobs rather than servers. */
@@ -35,9 +33,11 @@ for id; do
 done`
 
 /**
- * Returns the IDs of containers that are finished one-shot jobs, as opposed to stopped servers. A container counts as a
- * job if it exited by itself with code 0 within an hour of starting, and publishes no port. It never counts as a job if
- * it runs the default command of an image that exposes a port. Returns the failures of `Programs.run`.
+ * Returns the IDs of containers that are finished one-off jobs, as opposed to stopped servers. Returns the failures of
+ * `Programs.run`. A job:
+ * - exited by itself with code 0 within an hour,
+ * - publishes no port, and
+ * - does not run the default command of a server image (one that exposes a port).
  */
 export function finishedJobs(
   containers: readonly Container[],

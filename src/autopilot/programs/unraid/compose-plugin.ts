@@ -10,9 +10,9 @@ const PLUGIN = '/boot/config/plugins/compose.manager'
 const SETTINGS = `grep -s '^PROJECTS_FOLDER=' ${PLUGIN}/compose.manager.cfg; printf '\\0'`
 
 /**
- * Shell script that prints four records for each Compose Manager project in folder $0: its folder, name, env file path,
- * and Compose files (one per line). A file named `indirect` points to another folder, from which the plugin takes all
- * Compose files.
+ * Shell script that lists the projects of Unraid's Compose Manager plugin in the folder $0. For each, it prints the
+ * folder, name, env file path and Compose files. If a project keeps its Compose files elsewhere, its file `indirect`
+ * holds that path.
  */
 const PROJECTS = `value() { head -n 1 -- "$1" 2>/dev/null | tr -d '\\000\\r'; }
 for folder in "$0"/*; do

@@ -12,14 +12,15 @@ type Async<T> = ResultAsync<T, Failure>
 const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
 
 /**
- * Shell script that recreates a container with one of Unraid's scripts. Those scripts set no exit code and may print
- * passwords, so their output is discarded. They keep running if the connection is lost.
- * $1: Unraid's script, $2: container, $3: tag to give the image first, $4: image
+ * Shell script that recreates a container by running one of Unraid's scripts. It keeps running if the connection is
+ * lost.
+ * $1: Unraid's script, $2: container, $3: image tag, $4: the image that the tag should point to
  *
- * The container is stopped cleanly first, because `rebuild_container` would kill it.
- *
- * `update_container` force-deletes the previous image, which a rollback needs. Two things protect that image, for
- * different Unraid versions: a temporary container that uses it, and moving the tag beforehand.
+ * It works around these problems in Unraid's scripts:
+ * - They set no exit code and may print passwords, so their results are discarded.
+ * - `rebuild_container` kills the container, so it is stopped cleanly first.
+ * - `update_container` force-deletes the old image, which a rollback needs. To prevent that on all Unraid versions, the
+ * tag is moved first, and a temporary container keeps the old image in use.
  */
 const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
 [ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
@@ -88,10 +89,9 @@ export function checkRecreatable(server: Server, name: string): Async<void> {
 }
 
 /**
- * Recreates a container from its Unraid template, and returns the new container, which may be running or stopped. Uses
- * Unraid's own scripts, because they also add Tailscale hooks and routes. Fails with `task-failed` if the result does
- * not have the expected image.
- * @param script `update_container` pulls the image again, so the container may get a newer one than `imageId`
+ * Recreates a container from its Unraid template, and returns it, running or stopped. Fails with `task-failed` if it
+ * has the wrong image. Uses Unraid's own scripts, because they also set up Tailscale hooks and routes.
+ * @param script the Unraid script to run. `update_container` pulls first, so it may use a newer image than `imageId`.
  */
 export function recreateContainer(
   server: Server,
@@ -108,8 +108,8 @@ export function recreateContainer(
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
-    // If the container was not recreated with the new image, point the image tag back to the image that it still runs.
-    // Without this, the next edit in Unraid's web interface would install the new image without any health check.
+    // Recreating the container failed, so move the image tag back to the container's current image. Otherwise the next
+    // edit in Unraid's web interface would install the new image without a health check.
     if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
@@ -134,7 +134,8 @@ export function reconnectNetworkUsers(server: Server, name: string): Async<void>
     const owner = yield* findContainer(server, name)
     if (owner?.status !== 'running') return ok()
     for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
-      // Treat `restarting` as running, because Docker keeps restarting a container whose network is gone.
+      // A container that has lost its network gets stuck in `restarting`. It is meant to be running, so count it as
+      // running.
       const isRunning = ['restarting', 'running'].includes(container.status)
       if (isOrphan) {
         yield* recreateContainer(

@@ -19,7 +19,10 @@ function split(path: string): {readonly mount: string; readonly rest: string} | 
   return mount === undefined || UNASSIGNED.includes(mount) ? undefined : {mount, rest}
 }
 
-/** Returns the path below /mnt/user for a path on any disk or pool. Other paths are returned unchanged. */
+/**
+ * Converts a path on an Unraid disk or pool to its share path: /mnt/disk1/media becomes /mnt/user/media. Other paths
+ * are returned unchanged.
+ */
 export function sharePath(path: string): string {
   const parts = split(path)
   return parts === undefined ? path : SHARES + parts.rest
@@ -35,8 +38,8 @@ export function isMerged(path: string): boolean {
 }
 
 /**
- * Returns the mount point of the Unraid pool or disk that a path is on, if it is not mounted. Unraid keeps /mnt in RAM,
- * so files written there would be lost at the next boot.
+ * If a path belongs to an unmounted Unraid pool or disk, returns the mount point, such as `/mnt/cache`. Unraid keeps
+ * /mnt in RAM, so files written to that path would be lost at the next boot.
  * @param mounted the mount points of the server, including filesystems that Unraid does not manage
  */
 export function missingMount(

@@ -32,7 +32,7 @@ export interface Template {
   readonly paths: ReadonlyMap<string, string>
 }
 
-/** Returns the valid templates of a server. Fails with `unreachable` if it is offline. */
+/** Returns the valid container templates of an Unraid server. Fails with `unreachable` if the server is offline. */
 export function readTemplates(host: RemoteHost | undefined, programs: Programs): ResultAsync<Template[], Failure> {
   return safeTry(async function* () {
     const records = yield* query(PRINT, [TEMPLATES], host, programs)
@@ -95,8 +95,8 @@ export function templateDrift(
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`
-    // Look for the mount in the whole text of the Unraid template, because its `ExtraParams` field can also define
-    // mounts. Report only missing mounts below /mnt, because Unraid adds some others that are not in the template.
+    // Search the whole Unraid template for the mount, because `ExtraParams` can define mounts too. Outside /mnt, Unraid
+    // adds mounts of its own, so those need not be in the template.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
     if (!isMentioned && source.startsWith('/mnt/')) return `the Unraid template of ${name} does not mount ${source}`
   }

@@ -19,8 +19,8 @@ import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
 
 /**
- * The kinds of resources that a recovery may modify if they already exist. They either always exist, or the recovery
- * only adds entries to them. Existing resources of other kinds are never changed.
+ * A recovery changes an existing resource only if it is of one of these kinds. Some of them always exist, such as
+ * `cluster`. Others only get entries added, such as `pool`.
  */
 const UPDATED_KINDS: ReadonlySet<string> = new Set(['acl', 'cluster', 'firewall', 'lxc', 'node', 'pool', 'vm'])
 const BUILT_IN: ReadonlySet<string> = new Set([
@@ -38,10 +38,10 @@ const BUILT_IN: ReadonlySet<string> = new Set([
 const INDIVISIBLE_KINDS: ReadonlySet<string> = new Set(['backup-job', 'realm', 'storage', 'token'])
 
 /**
- * Restores as many cluster resources as possible, and continues if one of them fails. Safe to repeat. Fails only if the
- * run is interrupted or the cluster stops answering.
- * @param settings `settings.staged` must be saved persistently (see `stagedRecords`), so that a resumed run can finish
- * a pending network change
+ * Restores as many cluster resources as possible, skipping those that fail. Safe to repeat. Fails only if the run is
+ * interrupted or the cluster stops answering.
+ * @param settings `settings.staged` tracks network changes that are not applied yet. It must be stored on disk (see
+ * `stagedRecords`), so that a resumed run can apply them.
  */
 export function applyLeniently(
   pve: Pve,
@@ -184,9 +184,8 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // An earlier recovery attempt might have skipped a setting of this resource because it refers to something that
-    // does not exist. In that case, report the missing reference again, instead of reporting that the resource already
-    // exists.
+    // If a setting refers to something that does not exist, an earlier recovery attempt may have created the resource
+    // without it. Report that missing reference instead of "already exists".
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false

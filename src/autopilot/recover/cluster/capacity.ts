@@ -55,8 +55,8 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
 }
 
 /**
- * Returns the space that a guest's volumes need on a storage. Thin-provisioned volumes count only with their used
- * space. To estimate that, all of the guest's disks are assumed to be equally full.
+ * Estimates the space that a guest's disks need on a storage. A thin-provisioned disk needs only space for its data.
+ * Only the guest's total data size is known, so it is split among the disks by their size.
  */
 function spaceNeededBy({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
   const total = sum(volumes.map(({sizeBytes}) => sizeBytes))

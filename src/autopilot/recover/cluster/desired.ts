@@ -11,15 +11,15 @@ import {applyPatch, splitList, type Settings, type Value} from '../../../domain/
 import type {SavedResource} from './saved.js'
 
 /**
- * Converts exported cluster resources to the desired state that the `apply` command works with. Resources with the same
- * ID are merged. Items are only added to lists such as firewall rules, never removed.
+ * Converts saved cluster resources to input for the `apply` command, merging those with the same ID. Applying the
+ * result adds to existing lists, such as firewall rules, but removes nothing from them.
  */
 export function toDesired(resources: readonly SavedResource[]): Desired[] {
   const byKey = new Map<string, SavedResource>()
   for (const resource of resources) {
     const earlier = byKey.get(keyOf(resource))?.settings ?? {}
-    // If two resources have the same ID, merge their list settings. For all other settings, keep the first resource's
-    // value.
+    // Merge duplicates of the same cluster resource. Lists are combined, and for any other setting the first value
+    // wins.
     const settings = applyPatch(resource.settings, withItemsOf(resource.kind, earlier, resource.settings, 'last'))
     byKey.set(keyOf(resource), {...resource, settings})
   }

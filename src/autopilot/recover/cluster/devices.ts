@@ -20,8 +20,8 @@ export interface Host {
 export interface MissingResource {
   readonly reason: string
   /**
-   * True if the recovered guest keeps the config line that refers to a missing device or file. The line is kept if it
-   * is harmless, or if it cannot be removed on its own.
+   * True if the missing device or file stays in the restored guest's configuration. For example, an unplugged USB
+   * device can stay, because the VM starts without it.
    */
   readonly isKept?: boolean
 }

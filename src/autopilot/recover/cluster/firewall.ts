@@ -67,9 +67,10 @@ export function firewallStaysOff(reason: string): Note {
 
 /**
  * Returns why the saved firewall rules could lock the user out, or undefined if they cannot.
- * Proxmox VE has a built-in rule that allows the web interface and SSH from the node's own network, or from the alias
- * `local_network` if that is defined. The user's rules take precedence over it, but the default policy does not (see
- * `enable_host_firewall` in PVE::Firewall).
+ * Proxmox VE applies, in this order (see `enable_host_firewall` in PVE::Firewall):
+ * 1. The user's rules.
+ * 2. A built-in rule that allows the web interface and SSH from `local_network` (by default, the node's network).
+ * 3. The default policy.
  */
 function lockOutRisk(
   cluster: Settings,

@@ -159,8 +159,8 @@ export class NetworkPlan {
   }
 
   /**
-   * Returns an unused name for a bridge that has to be renamed. If an earlier attempt has already created that bridge,
-   * it is recognized by its comment and reused.
+   * Returns a free `vmbrN` name for a recovered bridge whose old name is taken. If an earlier recovery attempt has
+   * already created the bridge, returns the name that it got then.
    */
   private freeName(node: TargetNode, old: string): string {
     const all = this.allOn(node)
@@ -192,8 +192,8 @@ export class NetworkPlan {
     const old = this.interfacesOf(oldNode).get(oldName)
     if (this.plannedOn(node).has(name) || (old === undefined && node.interfaces.has(name))) return name
     const isOvs = old?.['type'] === 'OVSBridge'
-    // Drop the interface's raw options and method, which the API cannot set. Also drop its gateway, which would
-    // redirect the node's own traffic.
+    // Do not restore the network interface's `options` and `method`, because the Proxmox API cannot set them. Do not
+    // restore `gateway` either, because it would change the new node's default route.
     const unwritable = Object.keys(old ?? {}).filter((key) => /^(gateway|options|method)6?$/.test(key))
     const patch: Record<string, string | null> = Object.fromEntries(unwritable.map((key) => [key, null]))
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)

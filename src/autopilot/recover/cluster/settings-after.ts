@@ -81,8 +81,8 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
     return
   }
 
-  // Drop the hook script and directories from restored backup jobs, so that a forged export cannot make the node run a
-  // script.
+  // Restore Proxmox backup jobs without `script`, `dumpdir` and `tmpdir`. Otherwise, an attacker who edited the
+  // backed-up cluster settings could make the node run a script.
   const job = selection.without(saved, ['script', 'dumpdir', 'tmpdir'], 'files of the old node are not restored')
   const fleecing = textOf(job.settings, 'fleecing').replace(
     /(?<=storage=)[^,]+/,

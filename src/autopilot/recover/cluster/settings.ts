@@ -100,7 +100,8 @@ export function settingsBefore(translation: Translation): Selection {
     else if (kind.endsWith('-mapping')) selection.add(withMappedEntries(resource, nodes))
     else if (kind === 'cluster') {
       const secret = Object.keys(settings).filter((key) => isMasked(settings[key]))
-      // Restore the bandwidth limit only after the guests, because it would slow down the recovery.
+      // Leave out the cluster's bandwidth limit for now, because it would slow down restoring the guests. It is set
+      // afterwards.
       selection.add(patched(selection.without(resource, secret, 'the password is not exported'), {bwlimit: null}))
     } else if (kind === 'pool') {
       const members = splitList(settings['storage']).flatMap((name) => storages.rename(name) ?? [])
@@ -158,8 +159,8 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
 }
 
 /**
- * Replaces the old node names in a resource mapping with the new ones. If several old nodes become one new node, only
- * one of their entries is kept. A PCI mapping keeps one entry per device address.
+ * Replaces the old node names in a Proxmox resource mapping. Merging several old nodes into one can produce duplicates.
+ * So only one entry is kept per node, or per node and device address for PCI.
  */
 function withMappedEntries(resource: SavedResource, nodes: NodeMap): SavedResource {
   const entries = new Map<string, string>()

@@ -46,8 +46,8 @@ export class BypassFinder {
   }
 
   /**
-   * Looks for another route by which an attacker could get into the server that stores a backup. The backup
-   * destination's own login does not count. Returns undefined if no such route is known.
+   * Looks for a second way into a backup server that an attacker could use, such as an SSH login besides the account
+   * for uploading backups. Returns undefined if none is known.
    */
   bypass({destination}: Target, replica: Receipt): Bypass | undefined {
     const {autopilot, locations} = this
@@ -98,8 +98,8 @@ export class BypassFinder {
     if (other !== undefined)
       return {reason: `the login for the destination ${other.name} also gives access to the server that hosts ${name}`}
 
-    // Unless the backup server is known to be elsewhere, assume that it might run in a guest. Comparing addresses
-    // cannot rule that out, because the API does not report the addresses of most guests.
+    // The backup server might itself be a guest on a hypervisor that the attacker controls. Most guests' IP addresses
+    // are unknown, so we cannot check. Report this risk unless the server is off-site or has a `place` setting.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     const hypervisor = nodes.length > 0 ? 'the cluster' : 'an ESXi host'
     return {

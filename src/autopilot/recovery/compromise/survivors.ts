@@ -22,7 +22,7 @@ const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected
 interface SurvivingReplica {
   readonly target: Target
   readonly receipt: Receipt
-  /** Why it is not certain that the backup would survive an attack. */
+  /** Set if the backup might not survive the attack after all. The text gives the reason. */
   readonly doubt?: string | undefined
 }
 
@@ -30,22 +30,22 @@ interface SurvivingReplica {
 type Outcome = SurvivingReplica | {readonly problem: string}
 
 /**
- * A source from which `autopilot recover` can get the config file after an attack: either a recovery bundle stored with
- * the backups, or a printed recovery kit.
+ * Where `autopilot recover` can get the config file after an attack: from the copy stored with the backups (recovery
+ * bundle), or from a printout (recovery kit).
  */
 interface RecoverySource {
   readonly name: string
   /** A hint that tells the user how to bring this recovery bundle or printed recovery kit up to date. */
   readonly update: string
   /**
-   * True if the user can get the Proxmox storage credentials with a printed recovery kit, either directly or from the
-   * recovery bundle that the kit unlocks.
+   * True if this source is a printed recovery kit, or a recovery bundle for whose destination a kit was printed. The
+   * user then has the credentials of the Proxmox storages.
    */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /**
-   * The backup copies defined by the config file in this recovery bundle or recovery kit, as `service@destination`.
-   * Undefined if an older version of homelab did not record them.
+   * Which services are copied to which destinations, as `service@destination`, according to the config file saved for
+   * recovery. Undefined if an older homelab version saved it.
    */
   readonly targets: readonly string[] | undefined
 }
@@ -67,9 +67,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Collect the destinations to suggest for `recovery-kit --destination`. Include local folders, although an attacker
-  // could erase them: a recovery kit printed from one can contain the config file, which says how to reach the backup
-  // server.
+  // Collect the destinations to suggest for `recovery-kit --destination`. Local folders qualify too. A kit for a local
+  // folder can include the config file, so it still leads to the backup server after an attacker erases the folder.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -86,8 +85,8 @@ export async function survivorsOfCompromise(
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
     )
-    // Backups count as recoverable even if backups have since been turned off for their service. `autopilot recover`
-    // skips such a service, but `backup restore` still finds its backups.
+    // If a service now has `backup: false`, its old backups still count as recoverable. `autopilot recover` skips them,
+    // but `backup restore` can restore them.
     if (opening.some(({targets}) => !target.service.backup || (targets?.includes(target.name) ?? true)))
       return undefined
     const [kitOrBundle] = opening
@@ -145,8 +144,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
       name: 'the recovery kit',
       update: `to print a new kit: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Only a recovery kit printed without `--destination` is assumed to contain all current passwords. A kit printed
-      // with that flag points to one backup destination instead.
+      // A recovery kit either holds the passwords itself, or only gives access to one backup destination. Assume that
+      // the first kind has all current passwords.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -165,8 +164,8 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns a destination's backups on disconnected disks, which an attacker cannot reach. Returns at most two: one from
- * the most recently used disk, if it is offline, and one from the other disks in the rotation.
+ * Returns a destination's backups on unplugged disks, which an attacker cannot reach. The user may rotate several
+ * disks. The result has at most one backup for the disk used last, and one for all the others.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot
@@ -184,8 +183,8 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (last !== undefined) outcomes.push({target, receipt: last, doubt: whyUnseen(autopilot, target)})
   const other = catalog.replicasOnOtherMedia(target).find((replica) => isUsable(assess(replica)))?.receipt
   if (other !== undefined) {
-    // If the user swaps between several backup disks, do not rely on one that has been disconnected for too long. It
-    // may have failed and been replaced.
+    // The user may rotate several backup disks. A disk that is long overdue to be reconnected may have been thrown
+    // away, so mark its backups as doubtful.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined

@@ -59,8 +59,8 @@ export function checkNames(
     }
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
-    // If the config file selects the Compose project by name, accept it in any folder, even if the backup recorded a
-    // different one. Portainer, for example, moves a project to a new folder with each version.
+    // A Compose project with the same name in a different folder is normally a conflict. Allow it if the config file
+    // identifies the project by name. Portainer, for example, uses a new folder for each version of a project.
     const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))

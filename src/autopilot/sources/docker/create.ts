@@ -10,8 +10,8 @@ import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
 
 /**
- * Creates any of an application's Docker volumes and networks that are missing on the host. Returns the failures of the
- * `post` and `docker` functions.
+ * Creates any of an application's Docker volumes and networks that are missing on the host. Passes on the failures of
+ * Docker API requests (`post`) and commands (`docker`).
  */
 export function createResources(
   {networks}: ApplicationRecord,
@@ -49,10 +49,11 @@ export function membersOf(record: ApplicationRecord, {host, programs}: Docker): 
 }
 
 /**
- * Recreates an application's containers exactly as the backup recorded them, without starting them. Returns warnings.
- * Compose is not used, because it would take whichever image a tag points to now, create new anonymous volumes, and
- * lack the original shell variables. Returns the failures of `post` and `docker`.
- * @param images the ID on this host for each recorded image ID
+ * Recreates an application's containers as the backup recorded them, without starting them. Returns warnings, or the
+ * failure of a Docker call.
+ * Compose would not give identical containers: image tags may have moved, anonymous volumes would be new, and the
+ * user's shell variables are gone.
+ * @param images maps each image ID in the backup to the ID on this host
  */
 export function recreateContainers(
   record: ApplicationRecord,

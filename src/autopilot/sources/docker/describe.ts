@@ -130,8 +130,8 @@ async function imageOf({image: id, imageName: name}: Container, daemon: Docker):
   const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
   const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
   const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
-  // List the digests under the image's own name first, because they can be pulled from its registry. Other digests
-  // might belong to local image names that an update created.
+  // An image can have digests under several names. For `nginx:latest`, list `nginx@sha256:...` first, because it can be
+  // pulled. The other names may exist only on this host.
   const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
   const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
   const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))

@@ -13,8 +13,10 @@ import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './recor
 import {PERMIT, type Neighbor, type Target} from './roots.js'
 
 /**
- * Shell script that prints three values for each path: its real path, whether it is empty, a file or a folder with
- * files, and whether `PATH.homelab-restore` exists (which allows overwriting it).
+ * Shell script that prints three values for each path:
+ * 1. Its real path.
+ * 2. What is there: `nothing`, a `file`, or a folder with `files`.
+ * 3. Whether the marker `PATH.homelab-restore` exists, which lets a restore overwrite the path.
  */
 const EXAMINE = `for path; do
   path=$(readlink -m -- "$path") || exit
@@ -115,7 +117,10 @@ function isDetached(volume: RecordedVolume): boolean {
   return volume.driver !== 'local' || (volume.options['device'] !== undefined && !isBindVolume(volume))
 }
 
-/** Describes the containers of other applications. Fails like `Programs.run`. */
+/**
+ * Describes the host's Docker containers that do not belong to this service, including their mounts. Returns the
+ * failures of `Programs.run`.
+ */
 export function neighborsOf(others: readonly Container[], daemon: Docker): Async<Neighbor[]> {
   // Recognize the autopilot's own container, if it runs in one. Docker uses the start of the container ID as the host
   // name.

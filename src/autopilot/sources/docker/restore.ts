@@ -93,8 +93,8 @@ function preview(context: Context, components: readonly string[]): Async<Restore
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // Preview the restore only for backed-up paths that the application still uses. A preview of the other paths would
-    // require reading the backup itself.
+    // Inspect only the paths that the application still uses. Other backed-up paths are simply listed as replaced,
+    // because finding out more would require reading the backup.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -260,8 +260,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // Also allow the restore to write to the paths that the service's existing containers mount. This is needed when
-    // one of the service's volumes or folders is missing, because its list of backup paths is then empty.
+    // A restore may write only to the service's own paths. Looking those up fails if a volume or folder is missing, so
+    // also allow the paths that its containers mount.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]
@@ -288,8 +288,8 @@ function obtainImages(
         continue
       }
 
-      // The image version recorded in the backup may no longer be in the registry. The user can then choose a
-      // substitute image by giving it this Docker tag.
+      // The backed-up version of the Docker image is no longer available. Look for a replacement that the user has
+      // tagged `homelab-substitute:ID`.
       const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {

@@ -8,8 +8,9 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * Suffix of the file that allows a restore to overwrite a protected path: `PATH.homelab-restore` unlocks PATH. The user
- * can create this file. A running restore also creates it, so that a retry can overwrite a half-restored path.
+ * Suffix of a marker file: if `PATH.homelab-restore` exists, a restore may overwrite PATH even if it is protected. The
+ * user creates the marker to give permission. A restore also creates it while running, so that it can be retried after
+ * an interruption.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -26,8 +27,8 @@ export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
  * a backup could be forged.
  */
 export function isSensitive(path: string): boolean {
-  // Docker volumes are not sensitive, even though they are in /var/lib/docker or, for rootless Docker, in a hidden
-  // folder.
+  // Restores may write to Docker volumes, even though these are inside protected folders: /var/lib/docker, or ~/.local
+  // for rootless Docker.
   const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
   return !isVolume && (SENSITIVE_PATH.test(path) || BROAD_FOLDER.test(path) || isSystemPath(path))
 }
@@ -38,7 +39,10 @@ export interface Target {
   readonly path: string
   readonly content: 'file' | 'files' | 'nothing'
   readonly hasPermit: boolean
-  /** The name of the Docker volume at this path, if its data is mounted only while a container uses it. */
+  /**
+   * Set if this path belongs to a volume that Docker mounts only while it is in use, such as an NFS volume. Holds the
+   * volume's name.
+   */
   readonly detachedVolume?: string | undefined
 }
 
@@ -69,13 +73,13 @@ export interface Roots {
   /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The backed-up paths that the restore skips. The application's own data folders are restored even if they lie inside
-   * a skipped path.
+   * The backed-up paths that are not restored. If one of them contains a data folder of the application, that subfolder
+   * is still restored.
    */
   readonly kept: readonly string[]
   /**
-   * The host paths that the restore marks with a `.homelab-restore` file while it runs. If the restore is interrupted,
-   * that file allows a retry to overwrite them.
+   * The host paths that get a `.homelab-restore` marker file during the restore. After an interruption, the marker
+   * tells the next attempt that it may overwrite these paths.
    */
   readonly permits: readonly string[]
   readonly warnings: readonly string[]
@@ -128,8 +132,8 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
-    // Overwrite a file that is mounted individually into a container, because it is probably the application's
-    // configuration. Skip the file if it is a system file, or if another application uses it too.
+    // A single bind-mounted file is probably the application's config file, so restore it. But never overwrite a system
+    // file, or a file that another application also uses.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
     return content === 'nothing' || !(isShared || isSensitive(path))
   }
@@ -212,8 +216,8 @@ function checkWriters(service: string, path: string, users: readonly Neighbor[])
 }
 
 /**
- * Returns the other applications' containers that use files under a path being restored. Each container's path list is
- * reduced to the paths that overlap with the restored path.
+ * Finds the containers of other applications that use files under `root`, the path being restored. Returns each with
+ * only its affected paths.
  */
 function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
   // Ignore containers that mount a parent folder of the Compose project. Tools such as Portainer and Dockge do that,

@@ -17,9 +17,8 @@ const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
 const STEADY_POLLS = 4
 /**
- * How many times to poll a container in each state before giving up. `restarting` gets a minute, because a container
- * may be waiting for its database. `starting` gets much longer, because Docker's own health check decides when it has
- * failed.
+ * How many polls to wait for a container, by its state. A `restarting` container gets one minute, because it may be
+ * waiting for its database. A `starting` one gets 15 minutes, so that Docker's health check has time to reach a result.
  */
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
@@ -28,8 +27,8 @@ export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**
-   * False if the backup was made before backups included Docker metadata. In that case, `record` describes the
-   * containers as they were just before the restore.
+   * True if the container settings in `record` come from the backup. Backups by older homelab versions lack them, so
+   * they are read from the host just before the restore.
    */
   readonly isRecorded: boolean
   /** Maps each image ID in the backup to the ID on this host. Images that must be rebuilt are not included. */
@@ -67,9 +66,10 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     // container exits immediately, the error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // Start the containers that `compose up` skips: those created without Compose, and those in inactive Compose
-    // profiles. Normally, start only those that were running at backup time. If the service does not use Compose and
-    // none was running, start them all, because a pre-backup hook might have stopped them.
+    // `compose up` skips standalone containers and those in inactive profiles. Start them here if they were running at
+    // backup time.
+    // If all containers of a non-Compose service were stopped at that time, assume that a pre-backup hook stopped them,
+    // and start them all.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
@@ -124,7 +124,8 @@ function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplic
   // Pull only missing images, because `pull_policy: always` would otherwise replace the restored versions with newer
   // ones. Compose v1 never does that, so it needs no flag.
   const pull = project.isOld ? [] : ['--pull', 'missing']
-  // Some Compose versions do not copy inline configs and secrets into containers that were created without Compose.
+  // If the Compose file has inline configs or secrets, Compose must recreate the restored containers. Some versions
+  // copy those files only into containers that Compose itself creates.
   const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
   const hasContainers = isRecorded && record.containers.length > 0
   const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)

@@ -81,8 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Fail if the list of files to back up is clearly incomplete: it has none of the configured paths, or it lacks a
-      // generated file such as a database dump. A single missing path is not an error, because it could be excluded.
+      // Fail if the file list lacks a generated file, such as a database dump, or lacks all configured paths. Some of
+      // the paths may be missing, because the user can exclude them.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }

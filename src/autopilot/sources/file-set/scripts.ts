@@ -11,12 +11,12 @@ export const REQUIRE_TOOLS = String.raw`export LC_ALL=C
   { echo 'GNU stat, GNU xargs or gzip is missing' >&2; exit ${UNSUPPORTED}; }`
 
 /**
- * Shell script that prints the current time, then one record per file to back up.
+ * Shell script that prints the current time, then the metadata of each file to back up. If a file vanishes meanwhile,
+ * it warns and exits with code 1.
  *
- * The files are selected by running tar, so that exclude patterns work the same as in an archive. tar writes to
- * /dev/null, so it does not read any contents. sed and printf unescape the file names that tar prints. A file that has
- * vanished is skipped with a warning (exit code 1).
- * $0: folder to which the paths are relative, other arguments: paths and exclude options for tar
+ * The names come from tar, so that exclude patterns work exactly as in a tar backup. tar reads no contents when it
+ * writes to /dev/null. sed and printf undo tar's escaping of the names.
+ * $0: working directory, other arguments: paths and exclude options for tar
  */
 export const LIST = String.raw`${REQUIRE_TOOLS}
 cd "$0" || exit 2

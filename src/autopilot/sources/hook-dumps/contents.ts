@@ -119,8 +119,8 @@ interface Output {
 }
 
 /**
- * Runs a shell script once for each list of arguments, over a single connection to the host. Each run must print an
- * optional `WORD:BASE64` result, followed by a NUL byte.
+ * Runs a shell script once for each list of arguments, over one connection to the host. The script must end its output
+ * with a NUL byte. Before that, it prints either nothing or a word and some data, as `WORD:BASE64`.
  */
 function runForEach(script: string, calls: readonly string[][], {host, programs}: Host): Async<(Output | undefined)[]> {
   if (calls.length === 0) return okAsync([])

@@ -27,8 +27,8 @@ function endsWithStatement(tail: Excerpt): boolean {
   return /(?:;|\*\/|^GO|^\\\.|^\\unrestrict \w+)\s*$/.test(last)
 }
 
-// In these regular expressions, `$` also matches before a carriage return. This matters because `docker exec --tty`
-// adds one to every line of a dump.
+// A dump made with `docker exec --tty` has CRLF line endings. These patterns still match, because in multiline mode `$`
+// also matches before a carriage return.
 const POSTGRESQL = /^-- PostgreSQL database dump$/m
 const isPostgresqlComplete = closedBy(/^-- PostgreSQL database (?:cluster )?dump complete$/m, POSTGRESQL)
 const MYSQL = /^-- (?:MySQL|MariaDB) dump /m
@@ -40,7 +40,7 @@ const STATEMENT =
 const FORMATS: readonly DumpFormat[] = [
   {name: 'tar', isDatabaseDump: false, start: /^.{257}ustar/s, isComplete: (tail) => tail.endsWith('\0'.repeat(1024))},
   {name: 'zip', isDatabaseDump: false, start: /^PK\x03\x04/, isComplete: (tail) => tail.includes('PK\x05\x06')},
-  // An SQLite file does not count as a dump, because every SQLite file in a backup is already checked as a database.
+  // Do not treat SQLite files as database dumps. The backup already checks them separately, as live databases.
   {name: 'sqlite', isDatabaseDump: false, start: /^SQLite format 3\0/, isComplete: () => true},
   // pg_dump's custom format, identified by the format byte 1 in its header. A complete file ends with an empty data
   // block, which is five zero bytes.

@@ -14,8 +14,8 @@ export const MISPLACED = 'pre writes it to another folder'
 
 const REMEDY = 'check the command in the pre hook'
 /**
- * A database dump that is not rewritten for every backup counts as stale at this age. The limit allows for monthly
- * dumps.
+ * Some pre-backup hooks write a database dump only now and then, such as monthly. Their dumps count as stale at this
+ * age.
  */
 const MAX_AGE_SECONDS = 32 * 86_400
 /**
@@ -40,14 +40,14 @@ export interface FoundFile {
 /** A file that may be a database dump. It has changed since the previous backup, and has been checked for damage. */
 export interface CheckedDump extends FoundFile {
   readonly name: string
-  /** False if the possible dump file was written before the pre-backup hook started. */
+  /** True if the file was written after the pre-backup hook started. */
   readonly isFromHook: boolean
   readonly isLikely: boolean
   readonly format?: string | undefined
   readonly problem?: string | undefined
 }
 
-/** Returns the database dumps in the previous backup, sorted by the length of their name pattern, longest first. */
+/** Returns the database dumps that the previous backup contained, longest name first. */
 export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]): KnownDump[] {
   const dumps = (earlier[0]?.components ?? []).flatMap((component): KnownDump[] => {
     const {name, problem} = component
@@ -59,8 +59,8 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
 }
 
 /**
- * Infers how regularly a database dump was written, for backups from older homelab versions that did not record this.
- * The inference uses the file's name, and any recorded failures of the pre-backup hook to write the file.
+ * Older homelab versions did not record how regularly a database dump was written. Estimates this from the file name
+ * and from earlier backups.
  */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
@@ -123,14 +123,13 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // If the previous backup had no fresh database dump, reset the count of consecutive dumps. The dump might be written
-  // only weekly, and should then not be expected in every backup.
+  // `streak` counts the consecutive backups that had a fresh database dump. Reset it after a miss, so that a weekly
+  // dump is not expected in every backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // A file normally counts as a database dump only after the pre-backup hook has written it several times. In a
-  // service's first backup, once is enough if the file looks like a dump. A failing hook is then noticed from the
-  // second backup on.
+  // It normally takes several backups to confirm that a file is a database dump. In a service's first backup, confirm
+  // likely dumps at once, so that the second backup can already report a missing dump.
   const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}
@@ -154,14 +153,14 @@ function writtenDump(
 }
 
 /**
- * Returns the metadata entry for a database dump that the `pre` hook did not update in this backup. The entry reports a
- * problem, unless the dump is written only occasionally.
+ * Describes a database dump that the pre-backup hook wrote in the past, but not this time. This counts as a problem if
+ * the hook usually writes the dump, or if the dump is too old.
  */
 function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
-  // A missing dump counts as overdue only if it has a fixed file name. Dumps with a date in their name are expected to
-  // disappear, because scripts delete old ones.
+  // If a dump such as `db.sql` is missing, it is overdue. If one such as `db-2026-01-31.sql` is missing, it is not,
+  // because scripts routinely delete old dated dumps.
   const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
   const isCoincidence = writes < WRITES_TO_CONFIRM && (newest === undefined || isOverdue || !hasDumpName(name))
   if (writes === 0 || isCoincidence) return undefined

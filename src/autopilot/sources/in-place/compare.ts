@@ -34,8 +34,8 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const inodeOfGroup = new Map<string, string>()
 
   /**
-   * True if a file has the same hard links on the host as in the backup. Only links to files from earlier calls are
-   * considered.
+   * True if a file is hard-linked to the same files on the host as in the backup. It is compared only with the files
+   * checked so far.
    */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path

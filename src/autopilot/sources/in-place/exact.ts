@@ -52,8 +52,8 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
     const wanted = tree.get(path)
     const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
     hasOtherAttributes ||= isAdjusted
-    // Record a file's attributes for `--undo` only if the restore changes them. Otherwise, an undo would reset the
-    // modification time of a file that the user has edited since.
+    // Save a file's mode, owner and modification time for `--undo` only if the restore changes them. An undo must not
+    // reset them on other files, which the user may have edited in the meantime.
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
     if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))

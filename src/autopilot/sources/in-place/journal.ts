@@ -15,8 +15,8 @@ import type {Attributes, Scope, Tree} from './tree.js'
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000
 /**
- * Matches the name of a restore's undo record. The groups are the attempt number, and whether that attempt completed
- * the restore.
+ * Matches the files that record how to undo a restore attempt, such as `000002.done.json`. Captures the attempt number,
+ * and `done` or `open` (unfinished).
  */
 const FILE_NAME = /^(\d{6})\.(open|done)\.json$/
 

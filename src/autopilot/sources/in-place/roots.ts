@@ -8,8 +8,10 @@ import {queryScript, quote, type Host} from './host.js'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
 /**
- * Shell functions for a restore. `resolve` prints a directory's real path, and whether the directory can hold the old
- * versions of replaced files. `kind` prints a file's type.
+ * Shell functions for a restore:
+ * - `resolve` prints a directory's real path. It then prints `yes` if the restore can save replaced files there, or
+ * else `no`.
+ * - `kind` prints a file's type.
  */
 const FUNCTIONS = String.raw`resolve() {
   readlink -mz -- "$1"
@@ -51,8 +53,8 @@ export interface Placement {
 }
 
 /**
- * Decides which paths a restore replaces, and where they are on the host. Follows symbolic links only in the parent
- * directories of the service's folders. Fails with `refused` if any other link would have to be followed.
+ * Decides which paths a restore replaces, and where they are on the host. A parent of a service's folder may be a
+ * symbolic link, such as /srv for /srv/photos. Fails with `refused` if any other link would have to be followed.
  * @param contents the files by their paths in the backup. This map is emptied to save memory.
  */
 export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
@@ -107,8 +109,8 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
 }
 
 /**
- * Returns the backed-up paths whose location on the host cannot be derived from their parent folder. These are the
- * top-level paths, and any folder that was moved after the backup.
+ * Returns the paths in a backup that need their own restore location: the top-level paths, and folders that have moved
+ * since the backup. Everything else is restored inside its parent folder.
  */
 function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {

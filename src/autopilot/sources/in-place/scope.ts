@@ -139,8 +139,8 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
 }
 
 /**
- * Returns a warning for each database dump that a `pre` hook wrote, because the user must import it by hand after a
- * restore. Returns no warnings if the backup also contains a database server, which is restored automatically.
+ * Returns warnings that the database dumps from the user's `pre` hook must be imported by hand after a restore. Returns
+ * none if the autopilot backed up a database server itself, because it restores that automatically.
  */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')

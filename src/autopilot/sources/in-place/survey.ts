@@ -26,8 +26,8 @@ const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
 
 /**
- * Maps the type letters in the output of `find` to file types. The listing script also prints `P` for a protected path,
- * and `U` for an unreadable directory.
+ * Maps the type letters that `find` prints to file types. `listHost` adds two letters of its own: `P` for a path that
+ * the restore must not touch, and `U` for an unreadable directory.
  */
 const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
 
@@ -55,8 +55,8 @@ export interface Survey {
   /** True if the user on the host has permission to change file ownership. */
   readonly isSuperuser: boolean
   /**
-   * The files and folders that exist on the host but not in the backup. A folder that contains no excluded path is
-   * listed as one entry, because the restore can move it aside as a whole.
+   * The files and folders that are on the host but not in the backup. The restore moves them aside. A whole folder is
+   * one entry, unless it contains excluded files, which must stay in place.
    */
   readonly extras: readonly ByteString[]
   /** Mount points and Btrfs subvolumes. A rename cannot move a file into or out of them. */
@@ -221,7 +221,7 @@ function addWithParents(path: ByteString, paths: Set<ByteString>): void {
 
 /**
  * Drops the paths that lie inside another listed path.
- * @param paths each directory directly before its contents
+ * @param paths must be in depth-first order, such as `/a`, `/a/b`, `/c`
  */
 function topmost(paths: readonly ByteString[]): ByteString[] {
   const found: ByteString[] = []

@@ -98,13 +98,13 @@ export function createDisplacedFolders(
 }
 
 /**
- * Moves the old files aside and the restored ones into place, using only renames. A single script does both, because a
- * second SSH login would fail if the files that it needs had been moved aside. Ctrl-C does not stop the script. Returns
- * the failures of `runCommand`.
+ * Renames the old files out of the way and the restored ones into place. Both steps run in one script, because SSH
+ * logins might not work in between, for example while `~/.ssh` is gone. Ctrl-C does not stop the script. Returns the
+ * failures of `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
-  // Also move aside anything that now exists at the path of a restored file. It may have been created after the host's
-  // files were compared with the backup.
+  // A path that was free when the restore began may hold a new file by now. So check every path being restored, and
+  // move any existing file aside.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {

@@ -56,8 +56,8 @@ export interface Root {
   /** The backed-up folder that contains the path being restored. The two are often the same. */
   readonly top: ByteString
   /**
-   * False if the parent of the backed-up folder is unusable, for example because it is read-only. A restore normally
-   * keeps the files that it replaces in that parent folder.
+   * True if the restore can save replaced files in the parent of the backed-up folder, as it normally does. False if
+   * that parent is read-only, for example.
    */
   readonly hasUsableParent: boolean
 }

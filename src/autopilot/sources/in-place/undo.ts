@@ -38,8 +38,8 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // The undo applies to a single file or folder only if every restore attempt was limited to that path. In all other
-    // cases, it applies to the whole service.
+    // If every attempt restored the same single file or folder, limit the undo to that path. Otherwise, undo the whole
+    // service.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -54,8 +54,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // Undo the restore only if it is still the latest one. A finished undo makes the previous restore the latest, so
-    // without this check, repeating the undo would revert that one too.
+    // Do nothing if this restore is no longer the latest, for example because it was already undone. Otherwise,
+    // retrying an undo would also revert the restore before it.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was undone`]})
     const site = siteOf(context, first)
@@ -64,8 +64,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
     const revertAll = (): Async<void> =>
       safeTry(async function* () {
         const directories = attempts.flatMap(({scope}) => scope.dataDirectories)
-        // The temporary database server of a killed restore may still be running, if its host has not noticed the lost
-        // connection.
+        // A restore loads dumps with a temporary database container. If the restore was killed, that container may
+        // still be running, so remove it.
         const host = new Shell(site.programs, site.host, undefined)
         for (const directory of directories) await removeScratchContainer(toText(directory), host)
         yield* checkDatabasesClosed(site, directories)
@@ -102,9 +102,10 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
 }
 
 /**
- * Returns the steps that stop a service before a restore is undone, and start it again afterwards. If the service did
- * not exist before the restore, it stays stopped.
- * @param attempt absent if only single files or folders were restored. The service then keeps running.
+ * Returns the steps that stop and restart a service while a restore is undone. A service that the restore created is
+ * not restarted.
+ * @param attempt the restore to undo. Undefined for a restore of single files or folders, which is undone without
+ * stopping the service.
  */
 function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): Async<Steps> {
   if (attempt === undefined)
@@ -132,8 +133,8 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
     const tree = treeBefore(attempt)
-    // A restore moves the files that it replaces into a separate folder. Check which ones are really there: the restore
-    // may have been killed before moving a file, or an earlier undo may have moved it back.
+    // The restore moved the original files to a separate folder. Some may not be there, because the restore was killed
+    // early or an earlier undo already moved them back. Find the ones that are.
     const stored = yield* existing(
       site,
       attempt.displaced.map(([, to]) => to),

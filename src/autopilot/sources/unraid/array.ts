@@ -185,7 +185,7 @@ function rootsOf(components: readonly Component[]): string[] {
   return outermost(stored.filter(({paths}) => paths === undefined).map(({name}) => name))
 }
 
-/** Returns the parts of a folder that are backed up: either the whole folder, or the backed-up paths inside it. */
+/** Returns `[path]` if that whole folder is backed up. Otherwise, returns the backed-up paths inside it. */
 function pathsWithin(roots: readonly string[], path: string): string[] {
   return roots.some((root) => isWithin(path, root)) ? [path] : roots.filter((root) => isWithin(root, path))
 }

@@ -34,8 +34,9 @@ awk -v name="$1" -v line="$2" -v earlier=" $3 " '
 ' "$file" >"$file.homelab" && mv "$file.homelab" "$file"`
 
 /**
- * Shell script that writes stdin to the Unraid container template $1. It disables the duplicate templates in the other
- * arguments, by giving them an extension that Unraid ignores.
+ * Shell script that saves stdin as an Unraid container template.
+ * $0: expected size in bytes, $1: template file, other arguments: duplicate templates, which are renamed so that Unraid
+ * ignores them
  */
 const WRITE_TEMPLATE = `file=$1; shift
 umask 077 && mkdir -p -- "\${file%/*}" && cat >"$file.homelab" && [ "$(wc -c <"$file.homelab")" -eq "$0" ] || exit
@@ -120,9 +121,9 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
 }
 
 /**
- * Restores a container's Unraid template and autostart entry, and returns warnings. The template is written directly: a
- * normal file restore would keep the replaced template in a subfolder, where Unraid would still find it. Returns the
- * failures of `Programs.run`.
+ * Restores a container's Unraid template and autostart entry, and returns warnings. Unlike other restores, it does not
+ * move the old file to a subfolder, because Unraid reads templates from subfolders too. Returns the failures of
+ * `Programs.run`.
  */
 export function writeDefinition({host, programs}: Server, {autostart, template}: Definition): Async<string[]> {
   const {name, text} = template

@@ -47,8 +47,8 @@ export class KeyHosts {
   }
 
   /**
-   * True if an entry in the list of SSH hosts belongs to this deployed autopilot. This includes entries made for the
-   * same container with a different config file.
+   * True if this record of an authorized SSH host was made for our autopilot container. The container name must match,
+   * and so must either the config file or the cluster.
    */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this
@@ -61,7 +61,7 @@ export class KeyHosts {
       const entries = JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entry[]
       if (entries.every(({host}) => typeof host.target.host === 'string')) return ok(entries)
     } catch {
-      // If the list of SSH hosts cannot be read, fall through to the error below.
+      // An unreadable file gets the same `config-invalid` error as one with invalid entries.
     }
 
     return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {

@@ -18,7 +18,7 @@ export interface NodeGrant {
   readonly text: string
   readonly operations: readonly NodeOperation[]
   readonly scope: NodeScope
-  /** Patterns for lines that the guest's config must contain. The node refuses the SSH command otherwise. */
+  /** Limits this SSH permission to guests whose config has a line matching each pattern, such as `unprivileged: 1`. */
   readonly guestLines?: readonly string[]
   /** The reason why this SSH permission is equivalent to root access on the nodes. Absent if it is not. */
   readonly isRootBecause?: string
@@ -52,7 +52,7 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
   ]
 }
 
-/** Converts the SSH key's permissions into the rules that its forced command enforces on a node. */
+/** Builds the allowlist of commands that the autopilot's SSH key may run on a node. */
 export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
   return grants.flatMap(({guestLines, operations, scope, text}) =>
     operations.map(({rest, words}): GateRule => {
@@ -188,8 +188,8 @@ class Guests {
   }
 
   /**
-   * True if a container is privileged. Returns false if its config is unknown. That is safe, because the node itself
-   * checks whether the container is privileged when it receives an SSH request.
+   * True if a container is privileged; false if its config is unknown. A wrong `false` is safe: the SSH key is then
+   * limited to unprivileged containers, which the node checks on every request.
    */
   isPrivileged({service = ''}: Need): boolean {
     const config = this.needs.facts.guests.get(service)?.config
@@ -197,8 +197,8 @@ class Guests {
   }
 
   /**
-   * Returns one SSH permission that covers the selected guests and their backup storages. Returns an empty list if no
-   * guest is selected.
+   * Returns a rule that lets the autopilot's SSH key run `operations` on the selected guests and their backup storages.
+   * The list is empty if no guest is selected.
    */
   grant(
     selected: readonly Need[],
@@ -208,8 +208,8 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // Allow SSH operations on guests that are created later, by matching every VMID that is not in use yet. This
-    // pattern must not match existing guests, because the config file might exclude them.
+    // Build a pattern for all unused VMIDs, so that the SSH key also works for guests that are created later. Leave out
+    // the existing guests, because the config file might exclude some of them.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>

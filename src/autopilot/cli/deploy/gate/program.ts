@@ -14,8 +14,8 @@ export interface GateRule {
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * Restricts an SSH command to guests whose config contains all of the given `lines`. `word` is the position of the
-   * guest's VMID in the command.
+   * Allows the SSH command only for guests whose config contains all of `lines`. The guest's VMID is read from the
+   * command's argument list, at index `word`.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }

@@ -35,8 +35,8 @@ export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   )
   return createFolder().map((folder) => ({
     program: {...program, command: 'sh', args: ['-c', RELAY, folder, program.command, ...program.args]},
-    // Ignore a failure to write the file that marks the input as complete. Without that file, the wrapper script kills
-    // the program, and that is reported as an error.
+    // This marker file tells the wrapper script that all input was sent. A write error is safe to ignore: without the
+    // marker, the script kills the program, and that failure is reported.
     confirm: Result.fromThrowable(() => fs.writeFileSync(path.join(folder, 'complete'), '')),
   }))
 }

@@ -54,8 +54,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
-    // Test that the other repository folders are append-only by deleting a file that does not exist. An append-only
-    // server refuses the deletion before it looks for the file.
+    // The `data` folder is append-only. Test the repository's other folders by deleting a nonexistent file in each. An
+    // append-only server refuses the request, whereas a normal server accepts it or returns 404.
     for (const folder of FOLDERS.slice(1)) {
       const reply = yield* probeIn(folder)('DELETE')
       if (reply.status === 404 || !(yield* isRefusal(reply))) return ok(allowed(`deleting files in ${folder}/`))
@@ -107,7 +107,9 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
   })
 }
 
-/** True if the server refused a request. Fails for an inconclusive reply, such as a server error. */
+/**
+ * True if the server denied a request, and false if it succeeded. Fails if the reply shows neither, such as HTTP 500.
+ */
 function isRefusal(reply: Reply): Result<boolean, Failure> {
   const {body, status} = reply
   if (isSuccess(reply)) return ok(false)

@@ -24,8 +24,7 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
-    // Join the entries with slashes. This is unambiguous, because the encoded paths use NUL characters instead of
-    // slashes.
+    // A slash is a safe separator here, because the slashes in these file paths have been replaced with NUL characters.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
   }

@@ -3,7 +3,10 @@ import type {TarEntry} from '../../../programs/tar-entries.js'
 import {toText} from '../../../programs/tar-format.js'
 import type {FileEntry} from '../../../catalog/records.js'
 
-/** The file in a snapshot that has the exact metadata of all other files: one JSON entry per line, in the order of `sortKey`. */
+/**
+ * Path of the index that the autopilot adds to a restic snapshot. It holds each file's original metadata as one line of
+ * JSON, sorted by `sortKey`.
+ */
 export const INDEX_FILE = '/.homelab-index.jsonl'
 
 export interface IndexEntry extends TarEntry {
@@ -13,8 +16,8 @@ export interface IndexEntry extends TarEntry {
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
   /**
-   * Counts the changes to a file that left its size and modification time the same, which restic would miss.
-   * `mirrorTime` adds this count to the modification time that restic sees, so that restic reads the file again.
+   * How often the file has changed while keeping its size and modification time. restic would skip such a file, so
+   * `mirrorTime` shifts the local copy's modification time by this count.
    */
   readonly revision?: number | undefined
 }
@@ -37,9 +40,9 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 }
 
 /**
- * Returns a function that recreates hard links in a file list. If several entries share an inode, the later ones become
- * links to the first. In a partial restore, any of them may come first. That is safe, because the snapshot stores the
- * contents under each name.
+ * Returns a function that recreates hard links in a file list. The first entry with a given inode stays a file, and
+ * later ones become links to it. This also works on a partial list, because the snapshot has the full contents under
+ * every name.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()

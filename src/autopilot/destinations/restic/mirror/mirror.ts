@@ -13,7 +13,7 @@ import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const ZEROS = Buffer.alloc(2 ** 16)
-/** Memory limit for the file attributes received from a remote host. */
+/** Maximum total size of the file metadata fetched from a remote host, which is held in memory. */
 const MAX_METADATA_BYTES = 2 ** 28
 
 /**
@@ -23,40 +23,37 @@ const MAX_METADATA_BYTES = 2 ** 28
 type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
 
 /**
- * The numbers of files that restic should report after backing up the staging folder. They are compared with restic's
- * summary to detect a wrong backup.
+ * The file counts that restic should report after backing up the staging folder. Different counts mean that the
+ * snapshot may have wrong contents.
  */
 export interface ExpectedFiles {
   /** Number of regular files in the snapshot, including the file that indexes them. */
   readonly files: number
   /**
-   * Number of downloaded files in the staging folder, which restic should report as new or changed. The folder's other
-   * files are empty placeholders that restic should skip.
+   * Number of files that were downloaded from the remote host for this backup. restic should report this many as new or
+   * changed.
    */
   readonly filled: number
   /**
-   * False if another process has modified a downloaded file in the staging folder. restic might then have stored wrong
-   * contents. Later backups would keep those contents, because they skip unchanged files.
+   * True if no other process has modified the files that were downloaded for this backup. Otherwise restic may have
+   * stored wrong contents, and later incremental backups would inherit them.
    */
   isUntouched(): Async<boolean>
 }
 
 /**
- * A local staging folder that lets restic back up the files of another host. Only changed files are downloaded into it,
- * and they are emptied once restic has read them. Every other file is an empty placeholder with the right size and
- * modification time, so restic skips it as unchanged.
- * The folder is a cache, and can be rebuilt from the file index stored in each snapshot. Methods fail with
- * `not-supported` if the cache folder cannot hold the files.
+ * A local staging folder for another host's files, because restic can read only local files. Only changed files are
+ * downloaded. The others are placeholders with the right size and modification time, so restic skips them as unchanged.
+ * After the backup, the downloaded files become placeholders too.
+ * The folder can be rebuilt from the file index in a snapshot. Methods fail with `not-supported` if the folder cannot
+ * hold the files.
  */
 export class Mirror {
   /** The working directory of restic. */
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /**
-   * Path of the file that records which restic snapshot the cached file index describes. It holds the snapshot's tree
-   * ID.
-   */
+  /** Path of a file that holds the tree ID of the restic snapshot that matches the staging folder. */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -69,8 +66,8 @@ export class Mirror {
   }
 
   /**
-   * Creates the staging folder if needed. Returns the tree ID of the restic snapshot that matches the folder's cached
-   * file index, or undefined if that is unknown.
+   * Creates the staging folder if needed. The folder caches the file list of one restic snapshot. Returns that
+   * snapshot's tree ID, or undefined if the cache is missing or invalid.
    */
   open(): Async<string | undefined> {
     return this.#try(async () => {
@@ -84,7 +81,10 @@ export class Mirror {
     })
   }
 
-  /** Records that the current index file describes the restic snapshot with this tree ID. */
+  /**
+   * Records which restic snapshot the locally cached file list belongs to.
+   * @param tree the snapshot's tree ID
+   */
   recordSnapshot(tree: string): Async<void> {
     return this.#try(() => fs.writeFileSync(this.#state, `${tree} ${this.#checksum}`))
   }
@@ -93,7 +93,9 @@ export class Mirror {
     return fs.createReadStream(this.#index)
   }
 
-  /** Replaces the staging folder's file index with the index from a restic snapshot. Throws filesystem errors. */
+  /**
+   * Overwrites the local list of backed-up files with the list stored in a restic snapshot. Throws filesystem errors.
+   */
   async replaceIndex(chunks: Chunks | Iterable<Uint8Array>): Promise<void> {
     await pipeline(chunks, fs.createWriteStream(this.#index, {mode: 0o600}))
     this.#checksum = await sha256Of(this.readIndex())
@@ -144,8 +146,8 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A requested file might have been deleted during the backup, so accept a missing file if tar printed a warning.
-      // Never accept a missing temporary copy of a database, because nothing deletes those copies.
+      // tar warns about files that were deleted during the backup, so a missing file is an error only if there was no
+      // warning. The autopilot's own database copies must always arrive, because nothing else deletes them.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
@@ -157,8 +159,8 @@ export class Mirror {
    * its old version.
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
-    // tar pads a file with zeros if it cannot read all of it. If that happened to any file, store no fingerprints for
-    // this download, so that the next backup downloads the same files again.
+    // tar pads a file with zeros if it cannot read all of it. In that case, do not record any of the downloaded files
+    // as up to date, so that the next backup fetches them again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
@@ -189,8 +191,8 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
-      // restic detects changed files by their modification time, so derive the index file's time from its checksum. The
-      // time then changes only with the contents, even if the staging folder is rebuilt.
+      // restic should reread the index file (the list of backed-up files) only when its contents change. So derive its
+      // modification time from its checksum, which stays the same even if the file is recreated.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
       this.#checksum = checksum
@@ -202,8 +204,8 @@ export class Mirror {
   }
 
   /**
-   * Frees disk space by replacing the fetched files with empty placeholders. Errors are ignored, because the next
-   * backup cleans up what is left.
+   * Frees disk space after a backup, by replacing the local copies of the host's files with empty placeholders. Ignores
+   * errors, because the next backup cleans up too.
    */
   async release(): Promise<void> {
     await this.#try(() => this.#hollow?.())
@@ -231,8 +233,8 @@ export class Mirror {
 }
 
 /**
- * Increments the revision number of a downloaded file whose size and modification time are unchanged. The revision
- * slightly shifts the file's time in the staging folder, so that restic does not skip the file as unchanged.
+ * restic skips files whose size and modification time are unchanged, even if their contents differ. For such a file,
+ * this increments `revision`, a counter that slightly shifts the modification time that restic sees.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)

@@ -25,7 +25,8 @@ export interface SnapshotReader {
   /** Streams a path from the snapshot to `sink`. A file is sent as it is, and a directory as a tar archive. */
   dump(path: string, sink: Sink): Async<void>
   /**
-   * Records the snapshot as damaged because its files do not match its index file. Always fails with `check-failed`.
+   * Marks the snapshot as damaged, and fails with `check-failed`. Call this if its contents differ from the file list
+   * stored in it.
    */
   damaged(reason: string): Async<never>
 }
@@ -100,7 +101,7 @@ function readArchive(reader: SnapshotReader, root: string, sink: Sink): Async<vo
       needed === 'nothing'
         ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
         : await reader.dump(target, (data) => sink(archive(data)))
-    // If restic itself failed, report its error instead of damage, because that explains why the data ended early.
+    // When restic fails, its output ends early, which looks like a damaged backup. Report restic's error in that case.
     const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
     if (isDamaged) return reader.damaged(defect!)
     return read

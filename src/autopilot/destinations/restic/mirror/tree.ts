@@ -3,9 +3,9 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * The number of values of a file's change counter (`revision`). The counter is stored in the fractional seconds of the
- * file's modification time, so that restic notices the change. Multiples of 1/64 are exact in floating point, so
- * Node.js and Bun set the same time.
+ * restic misses changes that keep a file's size and modification time. So each such change adds 1/64 second to the time
+ * of the staged copy, wrapping around after this many changes. 1/64 is exact in floating point, so Node.js and Bun set
+ * the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
@@ -28,8 +28,8 @@ interface OpenDirectory {
   /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
   /**
-   * The entries of this staging directory that have not been seen in the host's new file list yet. Entries that turn
-   * out not to be in the list are deleted.
+   * The names in this local directory that have not appeared in the remote host's file list so far. Any that remain at
+   * the end are deleted.
    */
   readonly unclaimed: Set<ByteString>
   /** The directory's metadata from the backup's file index. Absent for parent directories of the backed-up paths. */
@@ -37,13 +37,16 @@ interface OpenDirectory {
 }
 
 /**
- * Updates the local staging folder to match a file list from another host. Files that already match are not touched,
- * because that would change their ctime and make restic store their metadata again. A file whose contents were not
- * fetched becomes a sparse placeholder with the right size and time.
+ * Mirrors a remote host's files in a local staging folder, for restic to back up. Files that were not downloaded become
+ * sparse placeholders with the right size and time. Unchanged files are left alone, because a new ctime would make
+ * restic store their metadata again.
  *
- * The list is untrusted. To avoid writing through a symbolic link, each name is used only once, new files are created
- * exclusively, and only real directories are entered. Devices, FIFOs and setuid bits are only recorded in the index
- * file, and never created. All methods throw filesystem errors.
+ * The remote host is untrusted:
+ * - To avoid writing through a symbolic link, each name is used once, files are created with O_EXCL, and only real
+ * directories are entered.
+ * - Devices, FIFOs and setuid bits are recorded in the index file, but never created.
+ *
+ * All methods throw filesystem errors.
  */
 export class MirrorTree {
   readonly #root: ByteString
@@ -83,7 +86,10 @@ export class MirrorTree {
     return fs.lstatSync(this.#locate(path), {throwIfNoEntry: false})?.ctimeMs
   }
 
-  /** Frees the space of a file in the staging folder by replacing it with an empty sparse file of the same size. */
+  /**
+   * Frees disk space by replacing a downloaded file with an empty sparse file. The size and modification time stay the
+   * same, so restic skips the file as unchanged.
+   */
   replaceWithPlaceholder(entry: IndexEntry): void {
     const file = this.#locate(entry.path)
     fs.chmodSync(file, 0o600)
@@ -166,8 +172,8 @@ export class MirrorTree {
   }
 
   /**
-   * Copies the original owner, mode and modification time to a file in the staging folder, so that a plain `restic
-   * restore` restores them. The owner always gets enough permissions to back up the file.
+   * Gives a staged file the owner, mode and modification time of the original, so that a plain `restic restore` gets
+   * them right. Adds read permission for the owner, so that restic can back up the file.
    */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
     const {gid, type, uid} = entry

@@ -24,8 +24,8 @@ const MAX_BATCH_FILES = 50_000
 /** The disk space that each file is assumed to need in addition to its contents. */
 const OVERHEAD_BYTES = 4096
 /**
- * If more files than this have changed, the backup can end with an extra restic snapshot, which keeps the next backup
- * small. See the `transfer` function for details.
+ * The number of changed files above which `transfer` considers taking a final, metadata-only snapshot. That snapshot
+ * keeps the next backup small.
  */
 const MANY_FILES = 1000
 
@@ -46,11 +46,10 @@ interface Stored {
 }
 
 /**
- * Backs up remote files individually, fetching only those that have changed since the parent snapshot. If the host or
- * the cache folder does not support that, stores one tar archive instead, with a warning. Returns the failures of
- * reading the files and of `Restic.run`.
- * @param mirrors the folder that contains the staging folders of all services
- * @param parentId a snapshot with a valid signature
+ * Backs up a remote host's files with restic, downloading only the changed ones. If that is not supported, stores a
+ * full tar archive and warns. Returns the failures of reading the files and of `Restic.run`.
+ * @param mirrors the local folder for downloaded files, with one subfolder per service
+ * @param parentId the earlier snapshot to compare with. It must have a valid signature.
  */
 export function writeMirror(
   writing: WriteContext,
@@ -59,8 +58,8 @@ export function writeMirror(
   parentId: string | undefined,
 ): Async<Draft> {
   const {label, repository, service} = writing
-  // Include a hash of the config file's path in the folder name, because two config files may use the same name for
-  // different services.
+  // Two config files can each define a service with the same name. Keep their folders apart with a hash of the config
+  // file's path.
   const owner = createHash('sha256').update(String(label.configFile)).digest('hex').slice(0, 8)
   const mirror = new Mirror(path.join(mirrors, `${encodeURIComponent(service)}-${owner}`))
   const context = {writing, source: fileSet, mirror}
@@ -88,8 +87,8 @@ export function writeMirror(
 }
 
 /**
- * Chooses the parent snapshot for an incremental backup, and makes sure that the staging folder has that snapshot's
- * index file.
+ * Chooses the parent snapshot for an incremental backup. Downloads that snapshot's file list if there is no local copy
+ * of it.
  */
 function chooseParent(
   {mirror, writing: {repository, service}}: Transfer,
@@ -98,8 +97,8 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // An interrupted backup leaves a restic snapshot without a signature, which could therefore be forged. Use it as
-    // the base of an incremental backup only if its tree ID matches the one recorded on this machine.
+    // Snapshots of interrupted backups are unsigned, so they could be forged. Resume from one only if its content hash
+    // (restic's tree ID) matches the one saved on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -111,16 +110,19 @@ function chooseParent(
   })
 }
 
-/** Fetches the changed files in batches that fit into the free space. The snapshot of each batch is the parent of the next one. */
+/**
+ * Fetches the changed files in batches that fit on the local disk. After each batch, restic takes a snapshot that
+ * builds on the previous one.
+ */
 function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<Stored> {
   const {mirror, source, writing} = context
   let meter: Meter | undefined
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // If many files changed, take one extra restic snapshot at the end. Uploaded files are emptied in the staging
-    // folder, which changes their ctimes. The extra snapshot stores these metadata changes now, so that they do not
-    // enlarge the next backup and its copies.
+    // After the upload, the local copies of the files are truncated, which changes their ctimes. restic would store all
+    // that new metadata in the next backup, enlarging it and its copies. If many files are affected, store it now in an
+    // extra snapshot.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -129,8 +131,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
     const counted = withMeter(source, meter)
     let done = 0
     for (let parent = first; ;) {
-      // Use only half of the free space for fetched files, because the repository may be on the same disk as the
-      // staging folder.
+      // Files are downloaded to a local folder and then stored in the restic repository. Both may be on the same disk,
+      // so downloads may use only half of the free space.
       const maxBytes = (yield* mirror.freeBytes()) / 2
       const batch = yield* nextBatch(changed.from(done), maxBytes, mirror)
       done += batch.length
@@ -147,8 +149,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
       if (isLast) return ok({record, warnings: [...warnings]})
-      // Keep this intermediate snapshot even if the upload fails later, so that the next attempt can resume from it. It
-      // is removed once the service has a new backup.
+      // A large backup is uploaded in batches, with one snapshot each. Keep this one even if a later batch fails, so
+      // that a retry can resume from it. It is removed after the next successful backup.
       writing.uncommitted.delete(record.id)
       parent = record
     }
@@ -199,8 +201,8 @@ interface Batch {
 }
 
 /**
- * Backs up the staging folder with restic. Fails with `CONTENT_MISMATCH` if restic may have stored wrong data, for
- * example by reading an empty placeholder instead of the real file.
+ * Runs restic on the local mirror of the service's files, in which unchanged files are empty placeholders. Fails with
+ * `CONTENT_MISMATCH` if restic may have stored wrong data, such as a placeholder.
  */
 function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
   return safeTry(async function* () {
@@ -208,16 +210,16 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // Unchanged files are only empty placeholders in the staging folder, because restic reuses their data from the
-    // parent snapshot. If restic reports an incomplete backup, that data may have been missing, and restic may have
-    // stored a placeholder instead.
+    // restic is given empty placeholders for unchanged files, and should reuse their data from the parent snapshot. If
+    // that data is missing, it may store the placeholders instead. So reject a backup that restic reports as
+    // incomplete.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // Check that restic read only the files that were fetched from the host (it counts them as new or changed). All
-    // other files in the staging folder are empty placeholders, so reading one would back up an empty file.
+    // Only changed files are downloaded from the host. Unchanged files get empty placeholders, which restic must skip.
+    // Check restic's file counts to make sure that it did not back up a placeholder.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })

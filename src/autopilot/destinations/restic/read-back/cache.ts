@@ -4,8 +4,8 @@ import {codeOf} from '../../shared-folder.js'
 import {isSelected, type Selection} from './slices.js'
 
 /**
- * A separate restic cache for checking a remote repository. It holds only files downloaded from the server. restic's
- * normal cache also keeps the files that it uploads, which would hide damage on the server.
+ * A separate restic cache for checking a remote repository. The normal cache keeps copies of uploaded files, so restic
+ * would check those instead of the files on the server.
  */
 export class CheckCache {
   /**

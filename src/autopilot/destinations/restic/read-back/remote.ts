@@ -12,7 +12,10 @@ import type {Selection} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
-/** The expected number of restic pack files that one upload leaves only partly filled. */
+/**
+ * The estimated number of undersized pack files that restic writes per backup. They are discounted when the number of
+ * new packs is used to estimate the amount of new data.
+ */
 const PARTIAL_PACKS = 4
 /**
  * Maximum number of damaged pack files to repair automatically, because `restic repair packs` keeps a local copy of
@@ -57,8 +60,8 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 
     if (found.errors !== '' || found.damaged.length > 0) {
       if (!(await repair(checked, found))) return ok()
-      // Check the repository again after the repair. restic does not verify data while the index is damaged, so after
-      // an index repair this check must verify the data too.
+      // Check the repository again after the repair. If the index was damaged, the first check stopped before reading
+      // any data, so read the data this time.
       found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
       if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
     }
@@ -192,9 +195,9 @@ async function repair(checked: CheckedRepository, {damaged, errors}: CheckReport
 }
 
 /**
- * Verifies new packs by downloading them, and returns the damaged ones. The intact ones are recorded as verified even
- * if a later download fails.
- * @param packs all packs of the repository
+ * Downloads and verifies new restic pack files, and returns the damaged ones. Progress is saved even if a download
+ * fails.
+ * @param packs all pack files of the repository
  */
 function readBackPacks(
   checked: CheckedRepository,

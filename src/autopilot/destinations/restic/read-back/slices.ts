@@ -2,18 +2,18 @@ import * as z from 'zod/mini'
 import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
 
 /**
- * A repository is verified in slices, one subset of its packs at a time. There can be at most 256, because restic
- * assigns packs to subsets by the first byte of their ID.
+ * The maximum number of slices into which a repository is split for verification. restic assigns each pack file to a
+ * slice by the first byte of its ID, which has 256 values.
  */
 const MAX_SLICES = 256
 /**
- * A repository is verified in subsets. If there are more subsets than this, their number is rounded down to a power of
- * two. restic divides 256 groups of data among the subsets, so other large numbers would give very uneven sizes.
+ * A repository is verified in slices. A slice count above this limit is rounded down to a power of two, so that restic
+ * can split the data evenly. With 200 slices, for example, some would be twice as large as others.
  */
 const MAX_UNEVEN_SLICES = 32
 /**
- * Verification of a repository starts over from its first subset if the configured amount to verify per day changes by
- * more than this factor.
+ * A repository is verified in daily portions. If the portion size changes by more than this factor, verification starts
+ * over.
  */
 const RESTART_FACTOR = 2
 /** Tolerance for floating-point errors, so that 28 times 1/28 counts as 1. */
@@ -29,14 +29,13 @@ export interface Slice {
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
-  /** The day on which the daily download budget for verifying backups was last topped up, in days since 1970. */
+  /** The day on which `credit`, the download allowance for verification, was last increased. In days since 1970. */
   day: z.int(),
-  /** The index of the subset of the repository's data to verify next. */
+  /** The repository is verified in `count` parts, one after another. This is the index of the next part. */
   index: z.int(),
   count: z.int(),
   /**
-   * How much of the repository may still be downloaded for verification, as a fraction of its size. This budget grows
-   * every day.
+   * The remaining download budget for verifying backups, e.g. 0.1 for a tenth of the repository. It is topped up daily.
    */
   credit: z.number(),
 })
@@ -58,8 +57,8 @@ export function isSelected(selection: Selection, id: string): boolean {
 export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
-  // If the system clock was set back, assume that one day has passed, so that the daily verification of backups
-  // continues.
+  // Each elapsed day allows more backup data to be verified. If the clock was set back, count one day anyway, so that
+  // verification does not stall.
   const days = today < day ? 1 : Math.min(today - day, MAX_CATCH_UP_DAYS)
   const restarts = index === 0 || wanted > count * RESTART_FACTOR || count > wanted * RESTART_FACTOR
   const position = restarts ? {index: 0, count: wanted} : {index, count}
@@ -78,8 +77,8 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
 }
 
 /**
- * Returns the number of subsets into which a repository is divided for verification, given the fraction to verify per
- * day. The number is rounded down, so that each subset is large enough to use up a day's quota.
+ * Returns how many subsets to split a repository into, so that about one is verified per day. Rounds down: a daily
+ * `share` of 0.3 gives 3 subsets.
  */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))

@@ -14,7 +14,7 @@ const KINDS = ['data', 'index', 'keys', 'locks', 'snapshots'] as const
 const SHARD = /^[\da-f]{2}$/
 const FINGERPRINT_LENGTH = 32
 
-/** An entry in one of restic's folders. An intruder may have created it with any name, and as a folder. */
+/** A file or folder in a restic repository. Do not trust its name or type, because an intruder may have created it. */
 export interface Arrival {
   readonly kind: (typeof KINDS)[number]
   readonly name: string
@@ -73,9 +73,9 @@ export function snapshotArrivals(folder: string): Result<Map<string, number>, Fa
 }
 
 /**
- * Returns a fingerprint of the snapshots that were uploaded up to a given time (ms since 1970). Equal fingerprints on
- * the server and the client prove that both see the same snapshots. The user transfers the fingerprint by hand, because
- * an intruder could forge any file in the repository.
+ * Hashes the IDs of the snapshots uploaded up to `time` (ms since 1970). The user copies this hash from the backup
+ * server to the client, to prove that both see the same snapshots. It is not stored in the repository, where an
+ * intruder could forge it.
  */
 export function fingerprintOf(snapshotIds: readonly string[], time: number): string {
   const text = JSON.stringify([time, snapshotIds.toSorted()])

@@ -122,8 +122,8 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // Each prune creates an undo folder, which also acts as a lock. Create it before looking for those of other prunes,
-    // so that two prunes that start at the same time detect each other.
+    // The folder that allows this prune to be undone also serves as its lock. Create it before checking for other
+    // prunes, so that two that start at the same time detect each other.
     const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -171,9 +171,9 @@ function checkFailure(failed: Failure, folder: string): Failure {
 }
 
 /**
- * Backdates the verified data and index files of a restic repository. A prune moves old data into new files, which
- * `repository quarantine` would mistake for recent uploads. Backdating is safe even for a file from an intruder,
- * because its contents have been verified.
+ * Backdates the verified data and index files of a restic repository. After a break-in, `repository quarantine` sets
+ * aside recently uploaded files. A prune repacks old data into new files, which must not look like such uploads.
+ * Backdating is safe even for an intruder's file, because its contents were verified.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

@@ -10,15 +10,18 @@ const NEEDED = ['snapshots', 'keys', 'index'] as const
 export interface Quarantine {
   /** The files that were uploaded to the restic repository after an attacker gained access. */
   readonly late: readonly Arrival[]
-  /** The restic snapshots that stay in the repository once suspicious uploads are quarantined, in upload order. */
+  /**
+   * The restic snapshots that were uploaded before the attacker gained access, in upload order. They stay in the
+   * repository.
+   */
   readonly snapshots: readonly Arrival[]
   readonly fingerprint: string
 }
 
 /**
- * Finds the files that were uploaded to a repository after a given time (ms since 1970). Only modification times are
- * read, so no password is needed and forged contents have no effect. Fails with `refused` if the repository would be
- * unusable without those files.
+ * Selects the repository files to quarantine: those uploaded after `time` (ms since 1970). Reads only modification
+ * times, so it needs no password and cannot be misled by forged contents. Fails with `refused` if no usable repository
+ * would remain.
  */
 export function planQuarantine(folder: string, time: number): Result<Quarantine, Failure> {
   return safeTry(function* () {

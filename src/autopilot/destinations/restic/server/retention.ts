@@ -18,13 +18,14 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the snapshots that have expired under the retention rules. Uses upload times, because snapshot dates can be
- * forged. Snapshots made by other programs are never returned.
+ * Returns the autopilot's snapshots that have expired under the retention rules. Uses upload times, because snapshot
+ * dates can be forged.
  *
- * The rules define cutoff times: the start (in UTC) of each recent day, week and month. For each cutoff, a service
- * keeps all snapshots from its last upload day before that cutoff. New uploads come after the existing cutoffs, so an
- * attacker cannot push out older snapshots by uploading many new ones. The cutoffs are counted back from the latest
- * upload, so nothing more expires if backups stop.
+ * The rules keep each service's state as of the start (UTC) of recent days, weeks and months. For 1 March, for example,
+ * they keep all snapshots from the last day with an upload before that date. An attacker's new uploads therefore cannot
+ * displace old snapshots.
+ *
+ * Ages are measured from the latest upload, so nothing more expires if backups stop.
  * @param now ms since 1970
  */
 export function expiredSnapshots(
@@ -68,9 +69,8 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // If no snapshot was uploaded before a retention cutoff, keep those from the earliest upload day. This protects old
-  // snapshots after a repository was moved to a new disk, when they all appear to have been uploaded on the day of the
-  // move.
+  // For each retention date, keep the snapshots from the last upload day before it, or else from the earliest upload
+  // day. The fallback matters after a repository is moved to a new disk, which makes old snapshots look newly uploaded.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
   // A snapshot's tags can list earlier backups that must be kept. Trust these tags without a signature check, because a

@@ -4,15 +4,15 @@ import {tagValue} from '../snapshots.js'
 import {dayOf, type ArrivedSnapshot} from './retention.js'
 
 /**
- * A service's snapshots are reported as possibly forged only if at least this many have suspicious dates. One or two
- * such dates can be caused by a wrong clock.
+ * How many of a service's snapshots must look backdated, or be dated in the future, before forgery is suspected. One or
+ * two can be caused by a wrong clock.
  */
 const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /**
- * The time tolerance for detecting backdated snapshots. Two snapshots that were uploaded within this time never count
- * as out of order, because `restic copy` uploads a batch of snapshots in any order.
+ * A snapshot looks backdated if it was uploaded after one with a later date. Uploads less than this far apart are
+ * exempt, because `restic copy` uploads snapshots in any order.
  */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 

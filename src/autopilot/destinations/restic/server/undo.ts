@@ -1,6 +1,6 @@
 /**
- * Makes a prune reversible by keeping hard links to all repository files until the result is verified. A prune can
- * destroy data: an index forged by an intruder can make `restic prune` mistake good data for a duplicate and delete it.
+ * Makes `restic prune` reversible, by keeping hard links to all repository files until the result is verified. This
+ * guards against an intruder who forges the repository's index, so that restic deletes good data as a duplicate.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -9,8 +9,8 @@ import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
 /**
- * Matches the name of an undo folder, which keeps hard links to a restic repository's files during a prune. The pattern
- * is strict, because an intruder could create a folder with an invalid UTF-8 name, which could not be opened.
+ * Matches the folders of hard links that allow a restic prune to be undone. Only ASCII names match, because an intruder
+ * could otherwise cause errors by planting a folder whose name is invalid UTF-8.
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
@@ -20,7 +20,10 @@ const UNDO_FOLDER = /^pruning-[\w -]+$/
 const ORDER = ['data', 'index', 'snapshots'] as const
 const LINK = /^(data|index|snapshots)-([\da-f]{64})$/
 
-/** Returns the undo folders of prunes that were interrupted or are still running, each with the name of its process. */
+/**
+ * Each prune keeps hard links to the repository's files in a folder, so that it can be undone. Returns these folders
+ * for running or interrupted prunes, each with the process that created it.
+ */
 export function undoFolders(folder: string): {readonly path: string; readonly owner: string}[] {
   return fs
     .readdirSync(folder, {withFileTypes: true})
@@ -47,8 +50,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a restic prune by moving the deleted files from the undo folder back into the repository. If a file exists in
- * both places, the older one is kept, so that an intruder cannot replace it by uploading a fake undo folder.
+ * Undoes a restic prune, using the hard links that were saved in the `undo` folder beforehand. An intruder could plant
+ * files in that folder, so they never replace older files in the repository.
  * @param until files uploaded after this time are skipped, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

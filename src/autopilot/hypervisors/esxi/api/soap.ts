@@ -110,8 +110,8 @@ const KINDS: ReadonlyMap<string, FailureKind> = new Map([
 export const FREE_LICENSE = 'the free license of ESXi refuses changes through the API'
 
 /**
- * Converts a fault of the vSphere API to a failure, whose `details.fault` is the fault type. The kind comes from
- * `KINDS`; it is `not-supported` with the free license, and otherwise `task-failed`.
+ * Converts a vSphere API fault to a failure, with the fault type in `details.fault`. Restrictions of the free ESXi
+ * license give `not-supported`. Other faults are looked up in `KINDS`, and default to `task-failed`.
  * @param action the action that failed, such as `start web`
  */
 export function faultFailure(action: string, fault: string, message: string | undefined): Failure {

@@ -148,8 +148,8 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 
 /**
  * Starts a VM again if a backup has shut it down.
- * @param mayStillStop true if the shutdown might still be in progress. If the VM is still running, it could power off
- * after this call, so the task of starting it stays recorded for the next run.
+ * @param mayStillStop true if the shutdown may not have finished. If the VM is still running in that case, starting it
+ * is left to the next run.
  */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)

@@ -55,8 +55,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Also remove the leftover snapshots of any finished run in the state database, even if their names have a different
-  // owner ID. That ID changes when a service is renamed, or when the autopilot moves to a new container.
+  // Snapshot names contain an owner ID, which changes when the service is renamed or the autopilot moves to a new
+  // container. So also recognize our leftover snapshots by their run ID, if that run has finished.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []

@@ -1,9 +1,9 @@
 import type {Chunks} from '../../../programs/streams.js'
 import {ByteReader, encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../programs/tar-entries.js'
 
-// A tar header must list the holes of a sparse file before its data, but an ESXi download has to be read in full to
-// find them. So a large file is split into pieces (windows) that fit in memory, and each is stored as its own sparse
-// file.
+// tar needs to know where a sparse file's holes are before it stores the data. In a download from ESXi, holes are only
+// found while reading. So the download is buffered in 16 MiB pieces, called windows, and each becomes its own sparse
+// file in the archive.
 
 const WINDOW_BYTES = 2 ** 24
 /** The smallest run of zeros that is stored as a sparse hole. */

@@ -22,8 +22,8 @@ export interface Goal {
 
 /**
  * Decides the name of the restored VM, and whether it is a clone or replaces the original. Fails with `already-exists`
- * if the name is taken. Fails with `refused` if the backup is unsigned or was made elsewhere, unless it is cloned or
- * was chosen with `--backup`.
+ * if the name is taken. Replacing the original with a backup that is unsigned or was made elsewhere requires
+ * `--backup`, and fails with `refused` otherwise.
  */
 export function goalOf(
   {esxi, settings}: Context,
@@ -45,8 +45,8 @@ export function goalOf(
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
-    // A clone must not take the name by which the service finds its VM. The autopilot would mistake the clone for the
-    // original, although the clone has new MAC addresses and no network.
+    // If the config file has no UUID for the VM, the autopilot finds it by name. A clone must not get that name, or it
+    // would be mistaken for the original.
     const isReserved = isClone && name === settings.vm && settings.uuid === undefined
     if (isReserved || inventory.vms.some((vm) => vm.name === name))
       return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {

@@ -77,8 +77,8 @@ function restoreToHost(context: Context, request: RestoreRequest, attempt: Resto
       wasRunning: before?.wasRunning ?? original?.isRunning ?? false,
       onDiscard: () => onProgress({staged: folder}),
     })
-    // Abandon an interrupted restore instead of resuming it unattended. Nobody expects a VM to be replaced hours after
-    // the command ended.
+    // The daemon cancels an interrupted restore instead of resuming it. The user would not expect the VM to be replaced
+    // hours after the restore command ended.
     if (isScheduled && staged !== undefined && goal.original !== undefined) {
       const cause = failure('refused', 'the restore was interrupted before it replaced the VM')
       return abandon(esxi, swapOf(vmx === undefined ? staged : folderOf(vmx).path, goal.original), cause)
@@ -156,8 +156,8 @@ function asComplete(failed: Failure): RestoreFailure {
 }
 
 /**
- * Adds a note to the error of a failed VM restore: an earlier attempt has unregistered the original VM. The user has to
- * register it again by hand, because the autopilot no longer knows the path of its `.vmx` file.
+ * Extends a restore error to tell the user to register the original VM in ESXi again. Used if an earlier attempt
+ * unregistered that VM. The autopilot cannot register it, because it no longer knows the path of its `.vmx` file.
  */
 function withoutOriginal(failed: Failure): RestoreFailure {
   const message = `${failed.message}. The original VM is no longer registered, but its files are unchanged`

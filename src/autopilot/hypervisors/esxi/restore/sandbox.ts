@@ -17,7 +17,7 @@ const FOLDER = /^homelab-test-(\d{8}-\d{6}-[\da-z]{4})-[\w.-]+$/
 const MAX_NAME_LENGTH = 80
 const NO_PROGRAMS = 'the autopilot cannot run programs in ESXi VMs'
 const BOOT_MS = 600_000
-/** How long a restore test waits for VMware Tools if they were not running when the VM was backed up. */
+/** How long a restore test waits for a sign of booting if the VM is not expected to run VMware Tools. */
 const RUN_MS = 180_000
 
 /** Extracts the run ID from the name of a restore test's folder. Returns undefined for other folders. */

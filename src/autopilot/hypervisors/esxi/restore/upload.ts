@@ -153,8 +153,8 @@ function uploadChains(
     })
 
   return retried(esxi, () => {
-    // Only the oldest progress meter is displayed. Start the meter for the upload to the ESXi host first, so that it is
-    // shown instead of the meter for reading the backup.
+    // Reading the backup and uploading it to ESXi both report progress, but only the meter that starts first is shown.
+    // Start the upload's meter first.
     const meter = startMeter()
     const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
     return withCleanup(read, async () => meter.end())

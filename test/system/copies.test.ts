@@ -205,7 +205,7 @@ describe('copies', () => {
       const {result} = await lab.run('backup', 'run')
       expect(result.results[0].copies).to.deep.equal([])
       expect(result.results[0].warnings[0]).to.contain(
-        'cannot copy photos to usb: that destination already holds its backups',
+        "cannot copy photos to usb: that destination uses the same storage as the service's backups",
       )
     }
 
@@ -218,7 +218,7 @@ describe('copies', () => {
     const {result} = await lab.run('backup', 'run')
     expect(result.results[0].copies).to.deep.equal(['disk'])
     expect(result.results[0].warnings.join()).to.contain(
-      'cannot copy photos to again: that destination already holds its copies in disk',
+      "cannot copy photos to again: that destination uses the same storage as the service's copies in disk",
     )
   })
 
@@ -230,7 +230,9 @@ describe('copies', () => {
     for (let night = 0; night < 2; night++) {
       const {copies, warnings} = (await lab.run('backup', 'run')).result.results[0]
       expect(copies).to.deep.equal([])
-      expect(warnings[0]).to.contain('cannot copy photos to cloud: that destination already holds its backups')
+      expect(warnings[0]).to.contain(
+        "cannot copy photos to cloud: that destination uses the same storage as the service's backups",
+      )
     }
 
     expect(await lab.copies()).to.deep.equal({cloud: 'missing'})
@@ -248,7 +250,7 @@ describe('copies', () => {
     expect(await lab.copies()).to.deep.equal({usb: 'missing'})
     const {result} = await lab.run('backup', 'copy')
     expect(result.results[0].error.message).to.contain(
-      'cannot copy photos to usb: that destination already holds its backups',
+      "cannot copy photos to usb: that destination uses the same storage as the service's backups",
     )
     // One shared file is enough, because retention could delete the original through a second mount.
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal([])

@@ -58,7 +58,7 @@ for (const backend of ['files', 'restic'])
       const {error} = await backUp('photos', 80, 2)
       expect(error).to.include({code: 'no-capacity'})
       expect(error.message).to.match(
-        /^the backup folder is full .* has 4\d.* MiB free; the destination keeps 1 backup of photos; the last backup took 1 MiB/,
+        /^the backup folder is full .* has 4\d.* MiB free; the destination keeps 1 backup of photos; the last backup needed 1 MiB/,
       )
       expect(error.hint).to.contain('homelab autopilot backup run photos')
       expect(freeBytes()).to.be.above(46 * MIB)

@@ -140,7 +140,7 @@ describe('SQLite databases', () => {
     sql(root + file, 'delete from t where rowid > 10')
     expect((await test(root))._unsafeUnwrapErr()).to.include({
       kind: 'check-failed',
-      message: `SQLite in ${file}: the table t has 10 rows instead of 3000`,
+      message: `SQLite in ${file}: the restored table t has 10 rows instead of 3000`,
     })
   })
 })

@@ -75,8 +75,10 @@ function moveOut(temporary: string, chosen: string, target: string): void {
   // Refuse if a parent folder of the restored file is a symbolic link. A forged backup could use such a link to make
   // the rename below move any file on this machine.
   if (fs.realpathSync(parent) !== parent)
-    throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}, which is unsafe to follow`)
-  if (exists(target)) throw new Error('another program created this path during the restore')
+    throw new Error(
+      `the path ${path.dirname(chosen)} in the backup contains a symbolic link, which is unsafe to follow`,
+    )
+  if (exists(target)) throw new Error('another program created the target path during the restore')
 
   // Make the restored directory and its parent writable before the move. Without root, moving fails if either is
   // read-only.

@@ -39,7 +39,7 @@ export function chooseExport(autopilot: Autopilot, service: ServiceSettings, bef
 
     if (chosen.error.kind !== 'not-found') yield* err(chosen.error)
     return fail('not-found', 'the autopilot has not exported the cluster configuration yet', {
-      hint: `The daemon stores an export every day. To store one now: homelab autopilot backup run ${service.name}`,
+      hint: `The daemon exports the cluster configuration every day. To export it now: homelab autopilot backup run ${service.name}`,
     })
   })
 }

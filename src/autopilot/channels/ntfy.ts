@@ -11,7 +11,7 @@ const PRIORITIES = {critical: 4, warning: 3, info: 2}
 export const ntfy = channelKind({
   type: 'ntfy',
   description: 'Publishes notifications to an ntfy topic.',
-  menuNote: 'on your phone, with a free app and no account',
+  menuNote: 'alerts on your phone; free app, no account needed',
   settings: {
     url: requiredSecret('URL of the ntfy topic, such as `https://ntfy.sh/my-lab`.'),
     token: secret('Access token for a protected ntfy topic.'),

@@ -86,7 +86,8 @@ export async function backupToRestore(context: RestoreCommand, mayAsk: boolean):
   if (flags.backup !== undefined || flags.before !== undefined) return newest
   const held = heldBefore(autopilot, service, newest)
   if (!mayAsk || !command.prompt.possible) {
-    for (const hold of held) await command.warning(`restoring the newest backup, although ${heldWarning(hold)}`)
+    for (const hold of held)
+      await command.warning(`restoring the newest backup despite a problem: ${heldWarning(hold)}`)
     return newest
   }
 

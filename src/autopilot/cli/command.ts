@@ -577,7 +577,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
     const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
     await this.warning(
-      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}. To exclude a guest on purpose, add it to services as: ${example}`,
+      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}. To skip a guest without this warning, add it under "services" like this: ${example}`,
     )
   }
 

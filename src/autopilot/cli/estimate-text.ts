@@ -25,7 +25,7 @@ const columns: readonly Column<Row>[] = [
 
 /** Explains how the amount of data that changes between two backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
-  backups: 'The amount of changed data was measured in earlier backups',
+  backups: 'The amount of changed data per backup was measured from earlier backups',
   times: 'The amount of changed data was roughly estimated from file modification times',
   assumed: `The amount of changed data is assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
@@ -35,7 +35,7 @@ export function estimateText(
   services: readonly ServiceEstimate[],
   {destinations = [], recommendation, total}: Pick<StorageEstimate, 'destinations' | 'recommendation' | 'total'>,
 ): string {
-  if (services.length === 0) return 'no backups to estimate'
+  if (services.length === 0) return 'there are no backups whose size can be estimated'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
     const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
     return names.length === 0 ? [] : `${text}: ${names.join(', ')}`

@@ -70,7 +70,7 @@ export async function reportUncovered(
   for (const {host, items = []} of hosts) {
     for (const {line, title} of items)
       await command.warning(
-        `no service backs up ${title} on ${host}. Add this line to services in the config file: ${line}`,
+        `no service backs up ${title} on ${host}. To back it up, add this line under "services" in the config file: ${line}`,
       )
   }
 }
@@ -108,7 +108,7 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
   const address = backup.repository ?? backup.root
   if (!isImmutable || address === undefined || /^(?:rest|s3):/.test(address)) return []
   const cause = address.startsWith('/')
-    ? 'root on this machine can delete everything in a folder, including backups'
+    ? 'it is a local folder, where root can always delete backups'
     : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested for immutability'
   return [
     `cannot verify that ${name} is immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,

@@ -108,7 +108,7 @@ export async function startUnit(
   const reason = enabled.isErr() ? enabled.error.message : 'loginctl reports that lingering is off'
   const fix = `sudo loginctl enable-linger ${shellWord(env['USER'] ?? String(uid))}`
   return ok(
-    `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${reason}). To fix that: ${fix}`,
+    `the autopilot will stop when you log out and will not start at boot, because systemd lingering could not be enabled for your user (${reason}). To fix that: ${fix}`,
   )
 }
 

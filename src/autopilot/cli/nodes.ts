@@ -50,7 +50,7 @@ export async function nodeUpgradeService(
 export function upgradePlanText({byHa, moves, node, shutdowns, tasks, updates}: NodeUpgradePlan): string {
   return [
     `${node}: ${updates.length === 0 ? 'no known updates' : updatesText(updates)}`,
-    ...(tasks.length === 0 ? [] : [`Waits for these tasks: ${tasks.join(', ')}`]),
+    ...(tasks.length === 0 ? [] : [`Running tasks that must finish first: ${tasks.join(', ')}`]),
     ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
     ...section('Guests to migrate off the node and back:', moves, moveText),
     ...section('Guests to shut down and restart:', shutdowns, () => ''),

@@ -143,7 +143,7 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)
-    ? `${service} to its images from ${date}, and keep its data`
+    ? `${service} to its Docker images from ${date}, and keep its data`
     : `${service} to its state from ${date}`
 }
 

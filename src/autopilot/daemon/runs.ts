@@ -160,7 +160,7 @@ export class DaemonRuns {
     if (chosen.length === 0)
       return fail(
         'refused',
-        `cannot start the ${kind}: no service has this kind of job enabled, and the request names no service`,
+        `cannot start the ${kind}: it is not enabled for any service. Name the services in the request`,
       )
     return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
   }

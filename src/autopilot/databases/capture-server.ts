@@ -34,10 +34,10 @@ export function captureDump(database: Database, session: Session, {folder, host}
     const dump = {engine, name, folder: posix.basename(target), contents, ...defined({container, path, user})}
     const outcome: Outcome = {database, method: 'dump', dump, tables}
     if (skipped.length === 0 || declared?.database !== undefined) return ok(outcome)
-    const problem = `the database login may not read ${skipped.join(', ')}`
+    const problem = `the database user has no permission to read ${skipped.join(', ')}`
     return ok({
       ...outcome,
-      problem: {problem, remedy: 'Under databases in the config file, set a login that may read all databases'},
+      problem: {problem, remedy: 'Under "databases" in the config file, set a user who can read all databases'},
     })
   })
 }

@@ -48,7 +48,7 @@ export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Asy
       if (index === -1) continue
       if ((await host.run(HAS_HIDDEN_WAL, {args: [Source, `${container.id}:${Destination}`]})).isErr()) continue
       const problem = `the newest changes of the database are in the write-ahead log ${Destination}-wal, which exists only inside the container`
-      const remedy = 'Stop the container, and mount the folder of the database instead of the file'
+      const remedy = 'Stop the container, and mount the whole database folder into it instead of only the database file'
       reported[index] = {...outcomes[index]!, problem: {problem, remedy}}
     }
 

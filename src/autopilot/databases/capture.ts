@@ -88,7 +88,9 @@ export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage)
           const problem = obstacle === undefined ? changed : `${changed}, and ${obstacle.message}`
           const wasIdle = database.engine === 'sqlite' && obstacle === undefined
           const writers = yield* writersOf(database.path!, host)
-          const remedy = wasIdle ? 'The next backup makes a consistent copy' : remedyFor(service, writers, obstacle)
+          const remedy = wasIdle
+            ? 'The next backup will make a consistent copy of the database'
+            : remedyFor(service, writers, obstacle)
           judged.push({...outcome, problem: {problem, remedy}})
         }
 

@@ -88,7 +88,7 @@ ${resume} >/dev/null`
     return err(
       failure(
         'task-failed',
-        `the database was running again before its files were copied, so the copy may be inconsistent`,
+        `the database resumed before all its files had been copied, so the copy may be inconsistent`,
       ),
     )
   }

@@ -139,7 +139,7 @@ export function compareRows(recorded: RowCounts, found: RowCounts): Result<strin
     const count = counts.get(table)
     if (count === undefined) return fail('check-failed', `the table ${table} is missing`)
     if (count !== rows)
-      return fail('check-failed', `the table ${table} has ${counted(count, 'row')} instead of ${rows}`)
+      return fail('check-failed', `the restored table ${table} has ${counted(count, 'row')} instead of ${rows}`)
   }
 
   const {rows, tables} = totalsOf(found)

@@ -75,7 +75,7 @@ export function openMarkedFolder(
 export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
   return safeTry(async function* () {
     if (autopilot.installation.folderUse === 'read')
-      return fail('refused', `cannot set up ${root} as a backup folder in a read-only run`)
+      return fail('refused', `cannot set up ${root} as a backup folder: this command is read-only`)
     yield* await autopilot.part(FolderProbes).probe(root)
     yield* attempt(root, 'write to', () => removeInvalidMarker(root))
     const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))

@@ -66,13 +66,13 @@ function fileText(
     return `Keep fewer backups of files or use a larger disk: ${evenWithRestic}the backups need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
   const spaceNote = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
   return choice === 'chunks'
-    ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${spaceNote}.`
-    : `Use archives for files: restic would save little space, and archives can be read on any machine${spaceNote}.`
+    ? `${isUsed ? 'Keep' : 'Use'} restic for files: backups need ${formatSize(chunks)}, compared with ${formatSize(archives)} as tar archives${spaceNote}.`
+    : `Use tar archives for files: restic would save little space, and archives can be read on any machine${spaceNote}.`
 }
 
 function guestText(choice: Choice, [archives, chunks]: readonly [number, number], isUsed: boolean): string {
   const advice = isUsed ? 'Keep the Proxmox Backup Server for guests' : 'Use a Proxmox Backup Server for guests'
   return choice === 'chunks'
-    ? `${advice}: it needs about ${formatSize(chunks)} instead of ${formatSize(archives)}.`
+    ? `${advice}: backups need about ${formatSize(chunks)}, compared with ${formatSize(archives)} as vzdump archives.`
     : 'Use vzdump for guests: a Proxmox Backup Server would save little space.'
 }

@@ -124,7 +124,7 @@ export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: str
   const own = Object.keys(raw).flatMap((key) => {
     const reason =
       !isRestic && RESTIC_KEYS.test(key)
-        ? 'this key applies only to the restic backend'
+        ? 'this setting applies only to the restic backend'
         : key === 'retention_days' && raw.retention !== undefined
           ? 'backup.retention overrides it'
           : undefined

@@ -26,8 +26,8 @@ export function checkFile(value: unknown): Finding[] {
     .filter((key) => key in file)
     .map((key): Finding => ({
       path: ['global', key],
-      message: `this key is also set at the top level of the config file`,
-      remedy: 'keep only one of the two keys',
+      message: `this setting also appears at the top level of the config file`,
+      remedy: 'remove one of the two settings',
     }))
   return [
     ...duplicates,
@@ -54,8 +54,8 @@ export function checkFile(value: unknown): Finding[] {
 function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
-  const message = `this key cannot be combined with hypervisor.${other}`
-  return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep only one of the two keys'}]
+  const message = `this setting cannot be combined with hypervisor.${other}`
+  return [{path: [...at, 'hypervisor_host'], message, remedy: 'remove one of the two settings'}]
 }
 
 /**
@@ -86,7 +86,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   const findings: Finding[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
       path: [...at, key],
-      message: `this key does not apply to ${String(type)} services`,
+      message: `this setting does not apply to ${String(type)} services`,
       remedy,
     })),
     ...(kind.missing?.(service) ?? []).map(({path, remedy}) => ({
@@ -115,7 +115,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const isMissing = !('command' in check)
     findings.push({
       path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
-      message: isMissing ? 'is missing' : 'this key cannot be combined with the command key',
+      message: isMissing ? 'is missing' : 'this setting cannot be combined with "command"',
       remedy: isMissing
         ? 'add a command that exits with 0 when the service is healthy'
         : 'keep either "command" or "script"',
@@ -171,13 +171,13 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
   const login = hasDump ? ['user', 'password'] : []
   const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : ['engine', 'path']
   const serverConflict = isRemote
-    ? 'this key cannot be used with the server key'
-    : 'this key cannot be used without the server key'
+    ? 'this setting cannot be combined with "server"'
+    : 'this setting applies only to a database that has a "server" setting'
   const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password']
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
     .map((key): Finding => ({
       path: [...at, key],
-      message: hasDump ? serverConflict : `this key cannot be used with the ${String(engine)} engine`,
+      message: hasDump ? serverConflict : `this setting does not apply to ${String(engine)} databases`,
       remedy: 'remove it',
     }))
   if (!isRemote && !('path' in database))
@@ -202,7 +202,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
     .map((key) => ({
       path: [...at, key],
       message: 'this setting cannot be combined with the container setting',
-      remedy: 'keep only one of the two keys',
+      remedy: 'remove one of the two settings',
     }))
   if (fieldsOf(service['update'])['strategy'] === 'compose') {
     findings.push({
@@ -220,7 +220,7 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
   return Object.keys(service).flatMap((key) => {
     const types = SERVICES.filter((kind) => key in kind.settings).map((kind) => `type: ${kind.type}`)
     if (key in settings || types.length === 0) return []
-    return [{key, remedy: key in fileSettings ? withoutFiles : `remove the key, or use ${types.join(' or ')}`}]
+    return [{key, remedy: key in fileSettings ? withoutFiles : `remove the setting, or use ${types.join(' or ')}`}]
   })
 }
 
@@ -264,7 +264,7 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[]
           {
             path: at,
             message: `the value contains \${${name}}, but variables are not expanded`,
-            remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'replace the variable with its value',
+            remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'write the value itself instead of a variable',
           },
         ]
   }
@@ -289,7 +289,7 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
         {
           path: [...at, second],
           message: `the secret ${name} is set in more than one way`,
-          remedy: 'keep only one of the keys that set this secret',
+          remedy: 'keep only one of the settings that provide this secret',
         },
       ]
     }),

@@ -68,7 +68,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
       : ["  system_files: true  # backs up each node's fstab, kernel options, etc. over SSH"]),
     copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
-    set('updates', updates && {mode: updates}, '{mode: apply}', 'applies to services that have an update setting'),
+    set('updates', updates && {mode: updates}, '{mode: apply}', 'only for services with an "update" setting'),
     'notifications:',
     ...channels.map((channel) => `  - ${inline(channel)}`),
     ...(channels.length > 0
@@ -106,8 +106,8 @@ function declarationLines(declarations: readonly Declaration[]): string[] {
 }
 
 const BACKEND_REMARKS = {
-  files: 'a full archive of the files every time; restic stores only changes',
-  restic: 'stores only changes; the generated password is in the file restic.password under backup.root',
+  files: 'each backup is a full archive; use restic to store only changes',
+  restic: 'stores only changes; the repository password is in restic.password in the backup.root folder',
 } as const
 const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", repository_password_file: ~/.homelab-copies}]'
 
@@ -146,7 +146,7 @@ export function guestLine({
   const remarks = [
     ...(sameNode ? ['backups stay on the same node'] : []),
     ...(hasHelperScript
-      ? [`to update its application, add update: {strategy: helper-script}, which ${HELPER_SCRIPT_WARNING}`]
+      ? [`to update the app in this container, add update: {strategy: helper-script}, which ${HELPER_SCRIPT_WARNING}`]
       : []),
   ]
   return remarks.length === 0 ? inline(fields) : `${inline(fields)}  # ${remarks.join('; ')}`

@@ -12,7 +12,7 @@ import {secretOf, type ConfigContext} from './reading.js'
 export const esxiHostSchema = z.strictObject({
   name: described(
     z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/)),
-    'Unique name of the ESXi host, by which the `esxi_host` key of a service and `status --lost` refer to it.',
+    'Unique name of the ESXi host. Use this name in the `esxi_host` setting of a service and with `status --lost`.',
   ),
   address: described(
     titled('HOST or HOST:PORT', z.string().check(z.refine((address) => esxiUrl(address) !== null))),

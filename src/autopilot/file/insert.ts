@@ -42,7 +42,7 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
 
   return fail(
     'not-supported',
-    `cannot add ${keys.join('.')} without changing other settings, e.g. through a YAML anchor`,
+    `cannot add ${keys.join('.')} automatically: the edit would also change other settings, e.g. ones that share a YAML anchor`,
     {
       hint: `Add ${inline(value)} by hand: homelab autopilot edit`,
     },
@@ -60,7 +60,7 @@ export function replaceSetting(text: string, keys: readonly string[], value: str
   const [start, end] = rangeOf(documentsOf(text)[0]?.getIn(path.slice(1), true))
   const after = text.slice(0, start) + JSON.stringify(value) + text.slice(end)
   if (isDeepStrictEqual(valuesOf(after), withValue(before, path, value))) return ok(after)
-  return fail('not-supported', `cannot change ${keys.join('.')} without changing other settings`, {
+  return fail('not-supported', `cannot change ${keys.join('.')}: the edit would also change other settings`, {
     hint: 'Change it by hand: homelab autopilot edit',
   })
 }

@@ -202,7 +202,9 @@ function copyProblems({copies, services, skipped}: AutopilotSettings): string[] 
       const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
       return isPossible
         ? []
-        : [`the destination ${destination.name} lists ${name}, but a Proxmox storage can only hold guest backups`]
+        : [
+            `the destination ${destination.name} lists the service ${name}, but a Proxmox storage can only hold backups of Proxmox guests`,
+          ]
     })
   })
 }
@@ -331,7 +333,7 @@ const REMEDIES = dictionary<string>({
   external_url: 'use e.g. https://cloud.example.org',
   format: 'use json, slack, discord, telegram or gotify',
   host: 'use e.g. root@pve1',
-  hypervisor: 'use proxmox or {host: pve1}, and list the guests of other hypervisors under services',
+  hypervisor: 'use "proxmox" or e.g. {host: pve1}; add VMs on other hypervisors under "services"',
   interval: 'use a duration, e.g. 60s',
   log_file: 'use an absolute path, e.g. /var/log/homelab-autopilot.log',
   name: 'use letters, digits, dots, dashes and underscores',

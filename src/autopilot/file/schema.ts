@@ -57,7 +57,7 @@ const clusterNode = z.strictObject({
 })
 
 const cluster = z.strictObject({
-  enabled: ignored(z.boolean(), 'The autopilot detects a cluster automatically.'),
+  enabled: ignored(z.boolean(), 'The autopilot automatically detects whether a node belongs to a cluster.'),
   name: ignored(text, 'The autopilot reads the cluster name from Proxmox VE.'),
   nodes: optional(z.array(clusterNode), 'More nodes to connect to when `hypervisor.host` is unreachable.'),
   quorum_required: ignored(z.boolean(), 'The autopilot never changes a cluster that has no quorum.'),
@@ -70,7 +70,7 @@ const cluster = z.strictObject({
 const hypervisor = z.strictObject({
   type: optional(
     z.literal('proxmox'),
-    'Hypervisor type. Guests of other hypervisors are listed under `services`.',
+    'Hypervisor type, which must be `proxmox`. To back up a VM on another hypervisor, add the VM to `services`.',
     'proxmox',
   ),
   context: optional(
@@ -79,7 +79,7 @@ const hypervisor = z.strictObject({
   ),
   host: optional(
     text,
-    'Host name or IP address of a node, as an alternative to `context`. Run `homelab auth login` once for the node in `hypervisor.host` to trust its certificate.',
+    'Host name or IP address of a node, as an alternative to `context`. To trust the TLS certificate of that node, log in to it once with `homelab auth login`.',
   ),
   username: optional(
     text,
@@ -184,7 +184,7 @@ const destinationKeys = {
   ),
   max_age: optional(
     duration,
-    'Age at which the newest backup at this destination counts as too old, such as `10d`. A copy destination with `max_age` or its own `schedule` may stay offline until its newest copy reaches that age. Default: two intervals of the schedule.',
+    'Maximum age of the newest backup at this destination, such as `10d`. If a copy destination sets `max_age` or `schedule`, being offline is not a problem until its newest copy exceeds the maximum age. Default: twice the time between scheduled runs.',
   ),
   read_back: optional(
     titled(
@@ -240,7 +240,7 @@ const destination = z.strictObject({
   name: optional(identifier, 'Unique name of the backup destination. Default: the value of `type`.'),
   type: described(
     z.enum(['local', 'nfs', 'cloud']),
-    'Kind of backup destination. The `type` of a backup destination only serves as its default name.',
+    'Label that is used as the name of the destination if `name` is not set. It does not affect how backups are stored.',
   ),
   path: optional(path, 'Folder on this machine in which to store the backup copies.'),
   ...z.omit(copy, {name: true, root: true}).shape,
@@ -313,12 +313,12 @@ const backup = z.strictObject({
   ),
   export_cluster: optional(
     z.boolean(),
-    'Set to `false` to turn off the recovery bundle and its daily export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need the bundle and the export.',
+    'Set to `false` to stop storing the daily recovery bundle, which includes an export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need the recovery bundle.',
     true,
   ),
   system_files: optional(
     z.boolean(),
-    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads the system files over SSH. Only encrypted destinations get the corosync key, and a deployed autopilot does not read it.',
+    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads the system files over SSH. The corosync authentication key is included only at encrypted destinations, and never if the autopilot is deployed to a container.',
     false,
   ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
@@ -332,7 +332,7 @@ const backup = z.strictObject({
   ),
   direct_storage: optional(
     directStorage,
-    'Selects the Proxmox storage for backups of VMs and containers by its path. `direct_storage` overrides `storage` as the destination of guest backups.',
+    'Proxmox storage for backups of VMs and containers, identified by its path instead of its name. Takes precedence over `backup.storage`.',
   ),
   restore_testing: optional(restoreTesting, 'Settings for restore tests.'),
 })
@@ -360,7 +360,7 @@ const monitoring = z.strictObject({
   maintenance: optional(z.array(maintenanceWindow), 'Maintenance windows during which failed checks send no alerts.'),
   alert_cooldown: optional(
     duration,
-    'Period for limiting repeated alerts. A service that goes down three times within `alert_cooldown` is reported as unstable. The first reminder of an ongoing outage is sent after four times the `alert_cooldown` duration.',
+    'Time window that limits repeated alerts. A service that goes down three times within this window is reported as unstable. If a service stays down, the first reminder is sent after four such windows (4 hours by default).',
     '1h',
   ),
 })
@@ -549,10 +549,7 @@ const restoreStep = z.strictObject({
 
 const drill = z.strictObject({
   name: uniqueName('drill'),
-  target: optional(
-    duration,
-    'Time limit for the recovery drill. A recovery drill fails if it takes longer than its `target` time.',
-  ),
+  target: optional(duration, 'Time limit for the recovery drill. The drill fails if it takes longer.'),
   steps: optional(
     z.array(z.union([text, restoreStep])).check(z.minLength(1)),
     'Steps of the drill, in order. A drill step is either text that describes a manual task, or a map with `restore` that names services to restore.',

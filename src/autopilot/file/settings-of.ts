@@ -169,7 +169,7 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
 /** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
 const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
-  ['hypervisor.cluster.name', 'the name is read from the cluster'],
+  ['hypervisor.cluster.name', 'the cluster name is detected automatically'],
   ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
   ['hypervisor.cluster.migrate_before_update', 'guests are always migrated before their node is upgraded'],
   ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time'],
@@ -191,7 +191,10 @@ const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
   ['backup.direct_storage.shared', 'the autopilot reads this setting from the Proxmox storage'],
   ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
-  ['backup.restore_testing.notifications.include_rto_metrics', 'notifications always include the restore time'],
+  [
+    'backup.restore_testing.notifications.include_rto_metrics',
+    'restore test notifications always say how long the restore took',
+  ],
 ]
 
 function ignoredKeyWarnings(raw: LongForm): string[] {
@@ -231,7 +234,7 @@ function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string
     ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
     ...(service['node'] === undefined
       ? []
-      : [`the node setting of ${name} has no effect: guests are found on any node`]),
+      : [`the "node" key of ${name} has no effect: the autopilot detects which node a guest is on`]),
     ...(service.unit === undefined || kindOf({type}).read?.({name, unit: service.unit})?.unit !== undefined
       ? []
       : [`the unit setting of ${name} has no effect with type: ${type}`]),

@@ -27,13 +27,10 @@ export function adoptDestination(autopilot: Autopilot, name: string | undefined)
     }
 
     if (adoptable.length === 0) {
-      return fail(
-        'not-supported',
-        `${name ?? 'the primary destination'} has no folder or repository to set up for backups`,
-        {
-          hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
-        },
-      )
+      const destinationName = name ?? 'the primary destination'
+      return fail('not-supported', `cannot adopt ${destinationName}: it has no folder or repository`, {
+        hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
+      })
     }
 
     await refreshTargets(autopilot.fresh(), adoptable, 0)

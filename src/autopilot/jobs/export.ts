@@ -140,7 +140,8 @@ export function ensureBundle(
 ): Async<StoredBundle> {
   const {installation, settings, state, timing} = autopilot
   const {bundle} = installation
-  if (bundle === undefined) return failAsync('not-supported', 'this installation stores no recovery bundles')
+  if (bundle === undefined)
+    return failAsync('not-supported', 'this autopilot installation cannot create recovery bundles')
   return safeTry(async function* () {
     const content = yield* await bundle(autopilot, target.destination)
     const {digest, gaps, payload} = content
@@ -274,7 +275,8 @@ export function exportNotes(autopilot: Autopilot): string[] {
   const gaps = exportGaps(newest)
   for (const cause of new Set(gaps.map(({leftOut}) => leftOut))) {
     const kinds = gaps.filter(({leftOut}) => leftOut === cause)
-    const text = `the last export of the cluster is incomplete (${kinds.map(({name}) => name).join(', ')}): ${cause}`
+    const missingKinds = kinds.map(({name}) => name).join(', ')
+    const text = `the last export of the cluster is incomplete (${missingKinds}): ${cause}`
     notes.push([text, kinds[0]?.remedy].filter(Boolean).join('. '))
   }
 

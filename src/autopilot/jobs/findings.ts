@@ -116,7 +116,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
 
   return canAcknowledge(finding)
     ? ok(finding)
-    : fail('refused', `finding ${id} cannot be acknowledged: ${finding.message}`, {
+    : fail('refused', `finding ${id} cannot be acknowledged, and stays open until it is fixed: ${finding.message}`, {
         hint:
           finding.kind === 'backup-too-old'
             ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
@@ -162,7 +162,7 @@ export function acknowledgeReported(autopilot: Autopilot, target: Target): void 
 
 function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
   const {destination, service} = target
-  const noun = destination.isPrimary ? 'backup' : 'copy'
+  const backupOrCopy = destination.isPrimary ? 'backup' : 'copy'
   const where = destination.isPrimary ? '' : ` in ${destination.name}`
   const replicas = autopilot.catalog.replicas(target).map((replica) => ({...replica, ...assess(replica)}))
   const damaged = replicas.filter(({condition, isAcknowledged}) => condition === 'damaged' && !isAcknowledged)
@@ -170,7 +170,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
   const drafts: FindingDraft[] = []
 
   if (damaged[0] !== undefined) {
-    const count = damaged.length === 1 ? `damaged ${noun}` : `${damaged.length} damaged ${plural(noun)}`
+    const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
     // If the newest backup is intact, do not suggest making another one, because that would not repair the older,
     // damaged backups.
     const isSuperseded = replicas[0]?.condition === 'intact'
@@ -180,18 +180,18 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
       severity: 'problem',
       message: `${count}${where}: ${damaged[0].reason}`,
       nextStep: isSuperseded
-        ? `The newest ${noun} is intact, but check the disk for errors`
+        ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
         : (serverRepairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
     })
   }
 
   if (missing.length > 0) {
-    const count = missing.length === 1 ? `1 ${noun}` : `${missing.length} ${plural(noun)}`
+    const missingBackups = missing.length === 1 ? `1 ${backupOrCopy}` : `${missing.length} ${plural(backupOrCopy)}`
     drafts.push({
       kind: 'history-deleted',
       subject: '',
       severity: 'problem',
-      message: `someone else deleted ${count}${where} that the retention policy should have kept`,
+      message: `someone else deleted ${missingBackups}${where} that the retention policy should have kept`,
       nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
     })
   }
@@ -221,9 +221,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   // helpful than the status "not checked recently".
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const backupLabel = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
-  const age = newest
-    ? `the last ${backupLabel} is from ${zonedTimeFormatter(settings.timeZone)(newest.time)}`
-    : `there is no ${backupLabel} yet`
+  const formatTime = zonedTimeFormatter(settings.timeZone)
+  const age = newest ? `the last ${backupLabel} is from ${formatTime(newest.time)}` : `there is no ${backupLabel} yet`
   return [
     {
       kind: 'backup-too-old',
@@ -275,17 +274,17 @@ function reviewDisks(autopilot: Autopilot): void {
   for (const {name} of settings.copies) {
     const device = devices.get(name)
     if (device === undefined) continue
-    const shared = disks.get(device)
-    if (shared === undefined) disks.set(device, `the same disk as ${name}`)
+    const sharedDisk = disks.get(device)
+    if (sharedDisk === undefined) disks.set(device, `the same disk as ${name}`)
     const draft: FindingDraft = {
       kind: 'shared-disk',
       subject: '',
       severity: 'notice',
-      message: `the copies in ${name} are on ${shared}, and would be lost if that disk fails`,
+      message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
       nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
     const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}
-    reportFindings(autopilot, scope, shared === undefined ? [] : [draft])
+    reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
   }
 }
 
@@ -303,7 +302,7 @@ function expireHolds(autopilot: Autopilot): void {
       catalog.saveFinding({...finding, remindedAt: now})
       const heldBackups = counted(finding.holds?.length ?? 0, 'backup')
       const expiryDate = zonedTimeFormatter(settings.timeZone)(expiry)
-      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. Reason for the protection: ${finding.message}`
+      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. The protection began with this finding: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
       autopilot
         .part(Outbox)
@@ -326,5 +325,5 @@ export function storeCommand({destination, service}: Target): string {
 export function serverRepairHint(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
-  return `${name} is immutable, so repair it on its server: run restic check --read-data there, and follow its advice. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+  return `${name} is immutable, so it can only be repaired on its server. Run restic check --read-data there, and follow its advice. Then run here: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
 }

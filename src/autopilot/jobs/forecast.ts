@@ -204,18 +204,18 @@ export async function freeSpace(folder: string): Promise<number | undefined> {
 export function spaceWarning(forecast: DestinationForecast): FindingDraft | undefined {
   const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
   if (space?.missingBytes === undefined) return undefined
-  const noun = destination === PRIMARY ? 'backups' : 'copies'
+  const backupsOrCopies = destination === PRIMARY ? 'backups' : 'copies'
   const sizes = `the retention policy needs about ${formatSize(neededBytes)}, but only ${formatSize(space.availableBytes)} are available`
-  const remedy = `Keep fewer ${noun} or use a larger disk`
+  const freeSpaceHint = `Keep fewer ${backupsOrCopies} or use a larger disk`
   return {
     kind: 'low-space',
     subject: '',
     severity: 'notice',
-    message: `the ${noun} will not fit in ${space.folder}: ${sizes}`,
+    message: `the ${backupsOrCopies} will not fit in ${space.folder}: ${sizes}`,
     nextStep:
       deduplicatedBytes <= space.availableBytes
-        ? `${remedy}, or set "backend: restic", which needs about ${formatSize(deduplicatedBytes)}`
-        : `${remedy}. For details: homelab autopilot estimate`,
+        ? `${freeSpaceHint}, or set "backend: restic", which needs about ${formatSize(deduplicatedBytes)}`
+        : `${freeSpaceHint}. For details: homelab autopilot estimate`,
   }
 }
 
@@ -226,8 +226,8 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
     const {fullBytes, nowBytes} = download
     if (nowBytes === undefined || fullBytes === undefined)
       return `${destination}: verifying backups downloads data. To see how much per month: homelab autopilot estimate`
-    const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
-    return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${without}. To download less, change the read_back setting`
+    const notCountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+    return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${notCountedNote}. To download less, change the read_back setting`
   })
 }
 

@@ -18,9 +18,9 @@ const DAILY_MS = 22 * 3_600_000
  * days without a clear result do no harm.
  */
 const PROOF_MS = 3 * DAY_MS
-const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder, including backups')
+const UNTESTABLE = failure('not-supported', 'it is a folder, so root on this machine can delete its backups')
 const NEXT_STEP =
-  'Make the server refuse deletion, or replace immutable: true with prune: false. To test it again: homelab autopilot status'
+  'Make the backup server refuse deletion, or replace "immutable: true" with "prune: false" in the config file. To test it again: homelab autopilot status'
 
 /** The results of testing whether a destination refuses deletions. Times are in ms since 1970. */
 interface Probes {
@@ -72,7 +72,7 @@ export function whyNotImmutable(autopilot: Autopilot, target: Target): string | 
   const isProven = probes.provenAt !== undefined && Math.abs(autopilot.timing.now() - probes.provenAt) < PROOF_MS
   if (isProven) return undefined
   return probes.doubt === undefined
-    ? `${name} has not passed the immutability test in the last 3 days`
+    ? `${name} has not passed the immutability test (refusing a deletion) in the last 3 days`
     : `${name} ${probes.doubt}`
 }
 

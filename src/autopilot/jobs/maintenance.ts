@@ -189,8 +189,8 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
 /** Opens or resolves the `prune-failed` notice. A failed prune does not fail the backup. */
 function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
   if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
-  const noun = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
-  const warnings = pruned.isErr() ? [`old ${noun} could not be deleted: ${pruned.error.message}`] : []
+  const backupsOrCopies = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
+  const warnings = pruned.isErr() ? [`old ${backupsOrCopies} could not be deleted: ${pruned.error.message}`] : []
   const drafts = warnings.map((message): FindingDraft => {
     const nextStep =
       'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'

@@ -87,7 +87,7 @@ function withSpaceDetails(
   const facts = [
     `${folder} has ${formatSize(freeBytes)} free`,
     `the destination keeps ${counted(kept.length, 'backup')} of ${target.service.name}`,
-    ...(lastBytes === undefined ? [] : [`the last backup took ${formatSize(lastBytes)}`]),
+    ...(lastBytes === undefined ? [] : [`the last backup needed ${formatSize(lastBytes)}`]),
   ]
   const remedy = failed.hint ?? 'Free some space, or keep fewer backups'
   const steps = [

@@ -103,14 +103,11 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.['phase'] !== 'check')
     if (interrupted === undefined) return ok(undefined)
     const {phase} = interrupted.result as unknown as UpgradeProgress
-    return fail(
-      'refused',
-      `run ${interrupted.run} has not finished the upgrade of ${interrupted.service.slice(PREFIX.length)}`,
-      {
-        hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
-        details: {run: interrupted.run},
-      },
-    )
+    const nodeName = interrupted.service.slice(PREFIX.length)
+    return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
+      hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
+      details: {run: interrupted.run},
+    })
   }
 
   protected targets(names: readonly string[]): Result<readonly UpgradeTarget[], Failure> {

@@ -207,5 +207,6 @@ function answerOf<Keys extends z.core.$ZodShape>(
   const [issue] = parsed.error.issues
   const field = issue?.code === 'unrecognized_keys' ? issue.keys[0] : issue?.path.join('.')
   const known = ['error', ...Object.keys(keys)].join(', ')
-  return err(`the program printed an invalid response${field ? `: check "${field}"` : ''} (valid keys: ${known})`)
+  const fieldHint = field ? `: check "${field}"` : ''
+  return err(`the program printed an invalid response${fieldHint} (valid keys: ${known})`)
 }

@@ -451,7 +451,7 @@ export function failureOfProgram(
   if (host !== undefined && GATE_MISSING.test(last))
     return failure(
       'permission',
-      `${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
+      `the autopilot's SSH access to ${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
     )
 
   const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'

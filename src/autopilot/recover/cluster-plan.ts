@@ -77,7 +77,7 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
         kind: 'storage',
         from,
         to: storages.rename(from) ?? from,
-        reason: 'it does not exist',
+        reason: 'the original storage does not exist',
       }))
     const mapping = [...nodes.mapping, ...ofGuests, ...ofSettings, ...network.mapping]
     const manual = [unusable, storages.manual, network.manual, early.manual, ...guests.map((guest) => guest.manual)]

@@ -121,7 +121,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
     const hint = `Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({
       subject: copy.name,
-      message: `${root} has no backups, so its disk may be missing. No backups are copied there for now`,
+      message: `${root} has no backups, so its disk may not be mounted. Copying to this destination is paused`,
       hint,
     })
   }

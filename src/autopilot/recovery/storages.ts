@@ -63,11 +63,11 @@ export async function withStorageSecrets(
   const completed: ServerStorage[] = []
   const missing: string[] = []
   for (const storage of storages) {
-    const read = async (end: 'enc' | 'pw', noun: string): Promise<string | undefined> => {
+    const read = async (end: 'enc' | 'pw', passwordOrKey: string): Promise<string | undefined> => {
       const file = secretFile(storage.storage, end)
       const command = nodeCommand(end === 'pw' ? 'readStoragePassword' : 'readStorageKey', file)
       const text = pve && (await readOnNode(autopilot, pve, command))
-      if (text === undefined) missing.push(`the ${noun} of ${storage.storage}: copy ${file} from a node`)
+      if (text === undefined) missing.push(`the ${passwordOrKey} of ${storage.storage}: copy ${file} from a node`)
       return text?.trim() || undefined
     }
     const password = storage.type === 'pbs' ? await read('pw', 'password') : undefined

@@ -94,7 +94,7 @@ export class Survival {
 
     const known = knownNames(placements)
     if (!known.includes(lost)) {
-      return fail('not-found', `no known service or backup uses the location "${lost}"`, {
+      return fail('not-found', `no service or backup is at a host or location named "${lost}"`, {
         hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
       })
     }
@@ -127,7 +127,8 @@ export class Survival {
       const location = locations.ofCopy(destination, impliedLocation(backup, locations))
       const others = location.with.filter((other) => other !== name)
       if (location.isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
-      return `${name} would be lost with ${[...others, HOME].join(' or ')}`
+      const hostOrSite = [...others, HOME].join(' or ')
+      return `${name} would be lost with ${hostOrSite}`
     })
   }
 

@@ -124,8 +124,9 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
     for (const entry of entries) {
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue
       if (++count % FILES_PER_TURN === 0) await setImmediate()
-      const difference = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
-      if (difference !== undefined) return fail('check-failed', `${entry.path} is ${difference} in the restored files`)
+      const missingOrDifferent = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
+      if (missingOrDifferent !== undefined)
+        return fail('check-failed', `${entry.path} is ${missingOrDifferent} in the restored files`)
     }
 
     return ok(latest.get('file')?.size ?? 0)

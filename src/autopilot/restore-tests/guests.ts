@@ -98,7 +98,10 @@ async function boot(
   return booted.mapErr((failed) =>
     isForbidden
       ? withoutOriginal(failed)
-      : notTestable({...failed, message: `${failed.message}, and the original guest does not answer either`}),
+      : notTestable({
+          ...failed,
+          message: `${failed.message}. The backup may be fine, because the original guest does not answer either`,
+        }),
   )
 }
 
@@ -154,7 +157,7 @@ async function runChecks(
 function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,
-    message: `${failed.message}, and the autopilot is not allowed to check whether the original VM has the same fault`,
+    message: `${failed.message}. The original VM may have the same fault, but the autopilot is not allowed to check it`,
     hint: 'Check whether the original VM has the same fault. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
   })
 }

@@ -47,7 +47,8 @@ export function isolationBreach(
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )
-    if (mount !== undefined) return `${container} would mount ${mount.Source} from outside the restore test`
+    if (mount !== undefined)
+      return `${container} would mount ${mount.Source}, which is not part of the restored test data`
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',

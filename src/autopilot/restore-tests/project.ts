@@ -149,8 +149,8 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
     if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
     yield* up(services, '--no-start')
     const ids = yield* docker(['ps', '--all', '--quiet', '--filter', `label=${LABEL}.project=${name}`], daemon)
-    const breach = isolationBreach(yield* inspect('container', ids, createdSchema, daemon), sources)
-    if (breach !== undefined) return fail('refused', `the containers were not started: ${breach}`)
+    const isolationProblem = isolationBreach(yield* inspect('container', ids, createdSchema, daemon), sources)
+    if (isolationProblem !== undefined) return fail('refused', `the containers were not started: ${isolationProblem}`)
 
     const started = await up(services, '--detach')
     if (started.isOk()) return ok()

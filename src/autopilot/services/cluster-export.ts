@@ -35,7 +35,7 @@ export const clusterExport: ServiceKind = {
     capture: () =>
       failAsync(
         'not-supported',
-        'the recovery bundle cannot be shared between destinations: a separate bundle is created for each destination',
+        'the recovery bundle cannot be backed up like a service, because each destination gets its own bundle',
       ),
   }),
 }

@@ -19,7 +19,10 @@ const database = z.strictObject({
   ),
   server: optional(hostName, 'Host name of a PostgreSQL, MariaDB or MySQL server that is dumped through the network.'),
   port: optional(port, 'Port of the `server`. Default: the standard port of the engine.'),
-  user: optional(text, 'User name for the dump. Default: the login that the container already has.'),
+  user: optional(
+    text,
+    'Database user that creates the dump. Default: the user that is configured in the database container.',
+  ),
   ...secretKeys('password', 'Password of the database user.'),
   database: optional(text, 'Name of a single database to dump from the `server`. Default: all databases.'),
   image: optional(

@@ -18,7 +18,7 @@ export const pluginGuest: ServiceKind = {
     guest: optional(text, 'Name of the guest on its hypervisor. Default: the name of the service.'),
     runs_on: optional(
       hostName,
-      'Name or address of the host on which the guest of a hypervisor plugin runs. `status --lost` uses it to show what is lost with that host. Default: this machine.',
+      'Name or address of the host that runs this guest. `status --lost` uses it to show which services would be lost if that host failed. Default: this machine.',
     ),
   },
   withoutFiles: 'pass the setting to the plugin under "options"',

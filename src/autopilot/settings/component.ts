@@ -70,5 +70,6 @@ export interface DumpRecord {
 
 /** Returns a sentence that explains why a disk, volume, path or database is not in a backup, and how to include it. */
 export function leftOutText({leftOut, name, remedy}: Component): string {
-  return `${name} is not in the backup: ${leftOut}${remedy === undefined ? '' : `. To include it: ${remedy}`}`
+  const problem = `${name} is not in the backup: ${leftOut}`
+  return remedy === undefined ? problem : `${problem}. To include it: ${remedy}`
 }

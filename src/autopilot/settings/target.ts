@@ -82,7 +82,7 @@ export function sharedDestination({destination: {name}, service}: Target, earlie
   const backupsOrCopies = earlier.destination.isPrimary ? 'backups' : `copies in ${earlier.destination.name}`
   return failure(
     'config-invalid',
-    `cannot copy ${service.name} to ${name}: that destination already holds its ${backupsOrCopies}`,
+    `cannot copy ${service.name} to ${name}: that destination uses the same storage as the service's ${backupsOrCopies}`,
     {
       hint: `Choose another destination for ${name} in backup.copies`,
       details: {reason: SHARED_DESTINATION},

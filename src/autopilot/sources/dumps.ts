@@ -210,7 +210,7 @@ export function dumpComponents(
 
     const expected = known.filter(({name}) => !excluded.includes(name))
     const included = componentsOf({known: expected, checked, found, startedAt, isFirstBackup: earlier.length === 0})
-    const remedy = 'change the path of the dump in the pre hook'
+    const remedy = 'make the pre hook write the dump to a path that is backed up'
     return ok([
       ...included.map((component) => (selection.paths.includes(component.name) ? asRoot(component) : component)),
       ...[...new Set(excluded)].map((name): Component => ({name, mayBeEmpty: true, leftOut: EXCLUDED, remedy})),

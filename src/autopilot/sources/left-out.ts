@@ -67,7 +67,7 @@ export function leftOutComponents(
       ...explain(selection.keys, {leftOut: 'this file is the key that signs backups', isIntended: true}),
       ...explain(summarize(beside), {
         leftOut: 'this path is inside a backup folder',
-        remedy: 'move it, or choose another backup folder',
+        remedy: 'move the files elsewhere, or choose another backup folder',
       }),
       ...explain(abandoned, {leftOut: NO_LONGER_USED}),
       ...explain(summarize(linked), {

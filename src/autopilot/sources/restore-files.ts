@@ -269,7 +269,10 @@ function asPartial(failed: Failure): RestoreFailure {
 
 function interruption({name}: ServiceSettings, {target}: RestoreRequest, {isPartial}: RestoreFailure): RestoreFailure {
   const interrupted = failure('interrupted', `interrupted; ${name} may be only partly restored`, {
-    hint: `To complete the restore, ${target === undefined ? '' : `delete ${target} and `}run the same command again`,
+    hint:
+      target === undefined
+        ? 'To complete the restore, run the same command again'
+        : `To complete the restore, delete ${target} and run the same command again`,
   })
   return {...interrupted, ...defined({isPartial})}
 }

@@ -71,13 +71,14 @@ export function rootComponents(
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
       const disk = disks.missing.find((mountPoint) => isWithin(name, mountPoint))
+      const onMountPoint = disk === name ? 'there' : `on ${disk}`
       return {
         name,
         ...(isLink && {paths: [name, target]}),
         ...(identity !== undefined && {identity}),
         ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
         ...(disk !== undefined && {
-          problem: `no disk is mounted ${disk === name ? 'there' : `on ${disk}`}, although /etc/fstab has one`,
+          problem: `no disk is mounted ${onMountPoint}, although /etc/fstab has one`,
           remedy: `mount ${shellWord(disk)}`,
         }),
       }

@@ -113,7 +113,7 @@ export function lowSpaceProblem(root: string, newest: readonly string[] | undefi
     const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
     return free >= needed * GROWTH
       ? undefined
-      : `almost full: ${formatSize(free)} are free, and the last backups took ${formatSize(needed)}`
+      : `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
   } catch {
     // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.
     return undefined

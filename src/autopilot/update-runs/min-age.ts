@@ -5,7 +5,8 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {lacksUpdateCheck, minAgeOf, type AvailableUpdate, type Installer} from '../settings/update.js'
 import {isSightingOf} from '../updates/age.js'
 
-const UNKNOWN_AGE = 'the age of the update is unknown. Set update.check, or set update.min_age to 0s'
+const UNKNOWN_AGE =
+  'the age of the update is unknown without a check command. Set update.check, or set update.min_age to 0s'
 
 /**
  * Lists a service's available updates, and records when each was first seen. Updates younger than the `min_age` setting

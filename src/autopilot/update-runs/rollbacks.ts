@@ -192,12 +192,11 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
 
   protected notice(result: Result<Rollback, Failure>): Notice {
     return result.match(
-      ({restored, time}): Notice => ({
-        event: 'rollback_executed',
-        failure: {
-          message: `rolled back to the state of ${zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
-        },
-      }),
+      ({restored, time}): Notice => {
+        const date = zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))
+        const restoreSummary = restored ? `\n${restored.summary}` : ''
+        return {event: 'rollback_executed', failure: {message: `rolled back to the state of ${date}${restoreSummary}`}}
+      },
       (failed) => ({event: 'update_failed', failure: failed}),
     )
   }

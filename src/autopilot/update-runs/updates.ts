@@ -271,7 +271,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const updates = found.filter((update) => isInstallable(update))
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
     if (isScheduled && updates.length > 0 && this.wasUndone(run, name, updates)) {
-      const warnings = [`updates skipped after a rollback: ${updatesText(updates)}`]
+      const warnings = [`these updates were skipped, because they were rolled back earlier: ${updatesText(updates)}`]
       return ok({service: name, run, updates: [], warnings, ...defined({waiting})})
     }
 

@@ -14,11 +14,11 @@ export function isInstallable({state}: AvailableUpdate): boolean {
  */
 export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string[] {
   return found.flatMap(({available, name, reason, state}) => {
-    const why = reason === undefined ? '' : `: ${reason}`
-    if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${why}`]
-    if (state === 'half-installed') return [`${name} is only partly installed${why}`]
-    if (state === 'not checked') return [`${name} was not checked${why}`]
-    return state === 'out of reach' ? [`cannot read ${name}${why}`] : []
+    const reasonSuffix = reason === undefined ? '' : `: ${reason}`
+    if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
+    if (state === 'half-installed') return [`${name} is only partly installed${reasonSuffix}`]
+    if (state === 'not checked') return [`${name} was not checked${reasonSuffix}`]
+    return state === 'out of reach' ? [`cannot read ${name}${reasonSuffix}`] : []
   })
 }
 

@@ -41,15 +41,15 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   const lines = trimmedLines(stripVTControlCharacters(log.replaceAll('\r', '\n'))).map((line) =>
     line.slice(0, MAX_LINE_LENGTH),
   )
-  const last = lines.length === 0 ? '' : `: ${lines.slice(-3).join('; ')}`
+  const outputSuffix = lines.length === 0 ? '' : `: ${lines.slice(-3).join('; ')}`
   const refusal = REFUSALS[code]
   if (refusal !== undefined) return fail('task-failed', `${HELPER_COMMAND} exited with code ${code}: ${refusal}`)
-  if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} failed with exit code ${code}${last}`)
+  if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} failed with exit code ${code}${outputSuffix}`)
   if (lines.every((line) => /^(?:curl|wget):/.test(line)))
-    return fail('task-failed', `${HELPER_COMMAND} could not download its script${last}`)
+    return fail('task-failed', `${HELPER_COMMAND} could not download its script${outputSuffix}`)
   const lastStatus = lines.findLast((line) => SUCCESS_MARK.test(line) || ERROR_MARK.test(line))
   if (lastStatus !== undefined && ERROR_MARK.test(lastStatus))
-    return fail('task-failed', `${HELPER_COMMAND} reported an error${last}`)
+    return fail('task-failed', `${HELPER_COMMAND} reported an error${outputSuffix}`)
 
   const updates = lines.flatMap((line) => {
     const [, name, installed = '', available = ''] = NEW_VERSION.exec(line) ?? []

@@ -403,7 +403,7 @@ function uncheckedImages(
   return services.flatMap((service): AvailableUpdate[] => {
     const {image, name} = service
     const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
-    if (image === undefined) return unchecked('the image is built locally or never pulled')
+    if (image === undefined) return unchecked('the image is built locally, or its pull_policy prevents pulling')
     if (local.includes(image)) return unchecked('the image did not come from a registry and cannot be pulled')
     if (image.includes('@')) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)

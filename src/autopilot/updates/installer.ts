@@ -190,9 +190,10 @@ ${after}mv '${folder}/new' '${folder}/code'`
         .slice(-3)
         .map((line) => line.slice(0, MAX_LINE))
         .join('; ')
+      const outputSuffix = last === '' ? '' : `: ${last}`
       return code === '0'
         ? ok({warnings: []})
-        : fail('task-failed', `${this.name} failed with exit code ${code}${last === '' ? '' : `: ${last}`}`)
+        : fail('task-failed', `${this.name} failed with exit code ${code}${outputSuffix}`)
     }
 
     const found = readPackages(strategy, before)

@@ -93,8 +93,8 @@ describe('autopilot add and autopilot edit', () => {
   it('refuses a destination that would break a backup, or exclude files from it', async () => {
     folder.write('photos/2025/dog.txt', 'a dog')
     await succeeds('add folder photos')
-    await isRefused('add copy ./', 2, 'among its files')
-    await isRefused('add copy ./photos', 2, 'among its files')
+    await isRefused('add copy ./', 2, 'overlaps the files to back up')
+    await isRefused('add copy ./photos', 2, 'overlaps the files to back up')
     await isRefused('add copy ./photos/2025', 2, 'dog.txt')
     expect(fs.readdirSync(at('photos/2025'))).to.deep.equal(['dog.txt'])
     folder.write(FILE, 'backup: {schedule: daily}\n')

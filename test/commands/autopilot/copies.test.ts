@@ -152,14 +152,14 @@ describe('copies at other destinations', () => {
       addVault('vault', true)
       configure({storage: 'nas', export_cluster: false, copies: [VAULT]}, {name: 'db', type: 'vm'})
       await backUp(0)
-      expect((await left()).problem).to.contain('no current recovery kit explains how to reach vault')
+      expect((await left()).problem).to.contain('no current recovery kit has the connection details of vault')
       await run('recovery-kit', '--yes')
       expect(await left()).to.include({state: 'ok', place: 'vault'})
       expect((await run('status')).exitCode).to.equal(0)
 
       addVault('full', false, 'root@pam')
       expect((await left()).problem).to.equal(
-        'the login for the storage full also gives access to the server that hosts vault',
+        'an intruder could use the login for the storage full to access the server that hosts vault',
       )
       cluster.simulator.world.store.of('storages').delete('full')
       configure(
@@ -171,7 +171,7 @@ describe('copies at other destinations', () => {
       addVault('vault', false)
       day = 1
       const {problem} = (await run('status', 'db')).result
-      expect(problem).to.equal('vault is not immutable: the login of storage vault has permission to delete backups')
+      expect(problem).to.equal('vault is not immutable: the credentials of storage vault allow deleting backups')
       expect(await left()).to.include({state: 'problem', problem})
     })
 
@@ -188,12 +188,12 @@ describe('copies at other destinations', () => {
       fs.renameSync(at('usb'), at('drawer'))
       configure(backup, dns, db)
       await run('backup', 'run', 'dns')
-      expect((await left()).problem).to.contain('the recovery kit does not list this copy in vault yet')
+      expect((await left()).problem).to.contain("the recovery kit does not list this service's copy in vault yet")
       await run('recovery-kit', '--yes')
       expect(await left()).to.include({service: 'dns', state: 'ok', place: 'vault'})
 
       fs.writeFileSync(at('secrets/backup-key'), `${'A'.repeat(43)}\n`)
-      expect((await left()).problem).to.contain('no current recovery kit explains how to reach vault')
+      expect((await left()).problem).to.contain('no current recovery kit has the connection details of vault')
     })
 
     it('recover --before needs neither the bundle in a folder nor the notes of backups, which an intruder can change', async () => {
@@ -331,8 +331,8 @@ describe('copies at other destinations', () => {
     ]
     configure({storage: 'nas', copies}, {name: 'dns', type: 'lxc'})
     const refusals = [
-      'cannot copy dns to same: that destination already holds its backups',
-      'cannot copy dns to third: that destination already holds its copies in second',
+      "cannot copy dns to same: that destination uses the same storage as the service's backups",
+      "cannot copy dns to third: that destination uses the same storage as the service's copies in second",
     ]
     expect(failures(await run('validate', '--online'))).to.deep.equal(refusals)
     expect((await run('backup', 'run')).result.results[0].copies).to.deep.equal(['second'])

@@ -86,7 +86,7 @@ describe('the SSH key of a deployed autopilot', () => {
       .to.contain('root@nas: the key may run ANY COMMAND')
       .and.not.contain('EQUIVALENT TO ROOT')
     configure({services: [DNS, {...NAS, host: 'root@pve2.lan'}]})
-    expect(await plan()).to.contain('root@pve2.lan is a node, so the key is EQUIVALENT TO ROOT')
+    expect(await plan()).to.contain('root@pve2.lan is a cluster node, so the SSH key is EQUIVALENT TO ROOT')
   })
 
   it('no key is installed if the container returns anything but one key', async () => {

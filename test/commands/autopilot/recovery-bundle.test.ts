@@ -205,7 +205,7 @@ describe('the recovery bundle and the kit', () => {
       ['folder: /mnt\npasword: SECRET', 'unknown key pasword'],
       ['folder: /mnt\nsigning_key: SECRET', 'must have 43'],
       ['folder: /mnt\npassword: "SECRET', 'line 2'],
-      ['password: SECRET', 'no folder or repository'],
+      ['password: SECRET', 'no "folder" or "repository" line'],
       ['config: {../.bashrc: SECRET}', 'mistyped'],
     ] as const) {
       fs.writeFileSync(at('kit.yaml'), text)

@@ -57,7 +57,9 @@ describe('the setup of ESXi hosts', () => {
     expect(await lab.fails('stop web', 3)).to.contain('is not trusted')
     fs.rmSync(lab.at('homelab-autopilot.yaml'))
     expect(await lab.fails(init(), 3)).to.contain(`--esxi-fingerprint ${lab.proxy.fingerprint}`)
-    expect(await lab.fails(init('--esxi-fingerprint', OTHER_FINGERPRINT), 3)).to.contain('not the expected fingerprint')
+    expect(await lab.fails(init('--esxi-fingerprint', OTHER_FINGERPRINT), 3)).to.contain(
+      'does not match --esxi-fingerprint',
+    )
     expect(lab.proxy.requests).to.deep.equal([])
     expect(fs.existsSync(lab.at('homelab-autopilot.yaml'))).to.equal(false)
   })
@@ -77,7 +79,7 @@ describe('the setup of ESXi hosts', () => {
     expect(await lab.fails('stop web', 6)).to.contain(`twin/web.vmx (uuid ${twin.uuid})`)
     lab.configure({uuid: twin.uuid.toUpperCase()})
     await lab.host.delete(twin)
-    expect(await lab.fails('stop web', 5)).to.contain(`set uuid: ${vm.uuid}`)
+    expect(await lab.fails('stop web', 5)).to.contain(`with uuid: ${vm.uuid}`)
     vm.isInvalid = true
     expect(await lab.fails('check web', 10)).to.contain('cannot check: the state of web is unknown')
     expect(vm.isRunning).to.equal(true)

@@ -17,15 +17,23 @@ describe('connections from a restored guest to the outside', () => {
 
   it('networks, devices and the disks of other guests are connections', () => {
     expect(vm({net0: 'virtio,bridge=vmbr0', onboot: 1, lock: 'backup', serial1: '/dev/ttyS0'})).to.deep.equal([
-      ...['net0 is connected to a network', 'onboot is 1', 'lock is backup', 'serial1 uses /dev/ttyS0 of the node'],
+      ...[
+        'net0 is connected to a network',
+        'onboot is 1',
+        'lock is backup',
+        "serial1 uses the node's device /dev/ttyS0",
+      ],
     ])
     expect(vm({scsi0: 'nas:106/vm-106-disk-0.raw', ide2: '/dev/sr0,media=cdrom', scsi1: '/dev/sdb'})).to.deep.equal([
-      'scsi0 is nas:106/vm-106-disk-0.raw, which is not a volume of this guest',
-      'ide2 is /dev/sr0, which is not a volume of this guest',
-      'scsi1 is /dev/sdb, which is not a volume of this guest',
+      'the drive scsi0 uses nas:106/vm-106-disk-0.raw, which is not a volume of this guest',
+      'the drive ide2 uses /dev/sr0, which is not a volume of this guest',
+      'the drive scsi1 uses /dev/sdb, which is not a volume of this guest',
     ])
     expect(container({mp0: '/srv/films,mp=/films', 'lxc.mount': 'a\nb'})).to.deep.equal([
-      ...['mp0 is /srv/films, which is not a volume of this guest', 'lxc.mount connects the guest to its node (a)'],
+      ...[
+        'the drive mp0 uses /srv/films, which is not a volume of this guest',
+        'lxc.mount may give the guest access to its node (a)',
+      ],
     ])
   })
 

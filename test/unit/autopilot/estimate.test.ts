@@ -87,7 +87,7 @@ describe('storage estimates', () => {
       recommend({files: use(files * GIB), restic: use(restic * GIB)}, {path: '/mnt/backups', bytes: bytes * GIB})
     expect(choose(10, 2, 100)).to.deep.equal({
       files: 'restic',
-      text: 'Use restic for files: it needs 2 GiB instead of 10 GiB; /mnt/backups has 100 GiB available.',
+      text: 'Use restic for files: backups need 2 GiB, compared with 10 GiB as tar archives; /mnt/backups has 100 GiB available.',
     })
     expect(choose(10, 9, 100)?.files).to.equal('files')
     expect(choose(10, 9, 10)?.files).to.equal('files')

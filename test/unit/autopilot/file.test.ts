@@ -54,7 +54,7 @@ describe('the autopilot config file', () => {
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
-      '1:10 global.backup: this key is also set at the top level of the config file (keep only one of the two keys)',
+      '1:10 global.backup: this setting also appears at the top level of the config file (remove one of the two settings)',
     ])
   })
 
@@ -63,8 +63,8 @@ describe('the autopilot config file', () => {
     expect((await backupOf('root: /a, repository: /b')).backup.backend).to.equal('restic')
     const keys = 'root: /a, backend: files, repository: /b, repository_password_env: X, retention_days: 3'
     expect((await backupOf(`${keys}, retention: {keep_last: 1}`)).warnings).to.deep.equal([
-      'backup.repository has no effect: this key applies only to the restic backend',
-      'backup.repository_password_env has no effect: this key applies only to the restic backend',
+      'backup.repository has no effect: this setting applies only to the restic backend',
+      'backup.repository_password_env has no effect: this setting applies only to the restic backend',
       'backup.retention_days has no effect: backup.retention overrides it',
     ])
   })
@@ -120,7 +120,7 @@ describe('the autopilot config file', () => {
       'there are two destinations named usb',
       'there are two destinations named backup',
       'the destination backup lists photo, which is not a service in the config file',
-      'the destination nas lists docs, but a Proxmox storage can only hold guest backups',
+      'the destination nas lists the service docs, but a Proxmox storage can only hold backups of Proxmox guests',
       'the destination friend has no root, repository or storage',
     ])
     // A guest may have been deleted since.
@@ -146,13 +146,13 @@ describe('the autopilot config file', () => {
 
   it('names the wrong key in both forms of hypervisor', async () => {
     expect(await problems('hypervisor: {context: lab}\nhypervisor_host: pve1')).to.deep.equal([
-      '2:1 hypervisor_host: this key cannot be combined with hypervisor.context (keep only one of the two keys)',
+      '2:1 hypervisor_host: this setting cannot be combined with hypervisor.context (remove one of the two settings)',
     ])
     expect(await problems('hypervisor: {host: [a], hots: b}')).to.deep.equal([
       '1:14 hypervisor.host: is not a string (write a string)',
       '1:25 hypervisor.hots: is not a known key (did you mean host?)',
     ])
-    expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under services')
+    expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under "services"')
   })
 
   it('reports all config errors at once, each with its position and fix', async () => {
@@ -169,8 +169,8 @@ services:
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',
       '3:18 notifications[0].ur: is not a known key (did you mean url?)',
-      '4:71 notifications[1].smtp_password_file: the secret smtp_password is set in more than one way (keep only one of the keys that set this secret)',
-      '6:25 services[0].backup_paths: this key does not apply to vm services (to back up files, add a second service of type generic)',
+      '4:71 notifications[1].smtp_password_file: the secret smtp_password is set in more than one way (keep only one of the settings that provide this secret)',
+      '6:25 services[0].backup_paths: this setting does not apply to vm services (to back up files, add a second service of type generic)',
       '7:5 services[1].backup_paths: is missing (list the folders to back up)',
     ])
   })
@@ -186,7 +186,7 @@ services:
       '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker, unraid or plugin)',
       '3:67 services[0].health_checks[1].url: is not valid (use e.g. https://cloud.lan)',
       '3:84 services[0].health_checks[2].command: is missing (add a command that exits with 0 when the service is healthy)',
-      '4:69 services[1].health_checks[0].script: this key cannot be combined with the command key (keep either "command" or "script")',
+      '4:69 services[1].health_checks[0].script: this setting cannot be combined with "command" (keep either "command" or "script")',
     ])
     const services = 'services: [{name: a, type: vm, depends_on: b}, {name: b, type: vm, depends_on: [a, c]}]'
     const {details} = (await load(services))._unsafeUnwrapErr()
@@ -241,9 +241,9 @@ services:
   - {name: b, type: vm, compose: /srv/b, pre: 'true', update: {strategy: compose}}`
     expect(await problems(text)).to.deep.equal([
       '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
-      '2:29 services[0].backup_paths: this key does not apply to docker services (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
-      '3:25 services[1].compose: this key does not apply to vm services (remove the key, or use type: docker)',
-      '3:42 services[1].pre: this key does not apply to vm services (to back up files, add a second service of type generic)',
+      '2:29 services[0].backup_paths: this setting does not apply to docker services (to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically)',
+      '3:25 services[1].compose: this setting does not apply to vm services (remove the setting, or use type: docker)',
+      '3:42 services[1].pre: this setting does not apply to vm services (to back up files, add a second service of type generic)',
       '3:64 services[1].update.strategy: the compose strategy needs a Compose project (use "type: docker" for the service, and specify the folder of the Compose project)',
     ])
     const {monitoring, services} = (
@@ -257,7 +257,7 @@ services:
   it('rejects the settings of Compose projects for a container from docker run', async () => {
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
-      '1:50 services[0].project: this setting cannot be combined with the container setting (keep only one of the two keys)',
+      '1:50 services[0].project: this setting cannot be combined with the container setting (remove one of the two settings)',
       '1:71 services[0].update.strategy: the compose strategy cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })
@@ -280,7 +280,7 @@ services:
     )
     expect(checked).to.deep.equal([['caddy'], [], ['compose'], ['web']])
     expect(await problems('services: [{name: a, type: caddy, vmid: 100}]')).to.deep.equal([
-      '1:35 services[0].vmid: this key does not apply to caddy services (remove the key, or use type: vm or type: lxc)',
+      '1:35 services[0].vmid: this setting does not apply to caddy services (remove the setting, or use type: vm or type: lxc)',
     ])
   })
 
@@ -309,8 +309,8 @@ services:
   - {name: c, type: plugin, plugin: ../c}`
     expect(await problems(wrong)).to.deep.equal([
       '2:5 services[0].plugin: is missing (add the name of a program in plugins.d)',
-      '2:29 services[0].backup_paths: this key does not apply to plugin services (pass the setting to the plugin under "options")',
-      '3:25 services[1].options: this key does not apply to vm services (remove the key, or use type: plugin or type: plugin-guest)',
+      '2:29 services[0].backup_paths: this setting does not apply to plugin services (pass the setting to the plugin under "options")',
+      '3:25 services[1].options: this setting does not apply to vm services (remove the setting, or use type: plugin or type: plugin-guest)',
       '3:38 services[1].update.plugin: is missing (add the name of a program in plugins.d)',
       '3:82 services[1].health_checks[0].plugin: is missing (add the name of a program in plugins.d)',
       '4:29 services[2].plugin: is not valid (use the name of a program in plugins.d, without its folder)',
@@ -343,9 +343,9 @@ services:
   - {name: nas, type: libvirt, exclude: [a], update: {strategy: apt}}
   - {name: wiki, type: generic, backup: false, domain: nas}`),
     ).to.deep.equal([
-      '2:32 services[0].exclude: this key does not apply to libvirt services (to back up files, add a second service of type generic)',
+      '2:32 services[0].exclude: this setting does not apply to libvirt services (to back up files, add a second service of type generic)',
       '2:46 services[0].update.host: is missing (add the SSH address of the VM, e.g. root@nas)',
-      '3:48 services[1].domain: this key does not apply to generic services (remove the key, or use type: libvirt)',
+      '3:48 services[1].domain: this setting does not apply to generic services (remove the setting, or use type: libvirt)',
     ])
   })
 

@@ -109,10 +109,10 @@ describe('isolation of restored containers', () => {
     }
     expect(breach({CapAdd: ['CAP_CHOWN']}, [{Type: 'bind', Source: '/restored/data'}])).to.equal(undefined)
     expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal(
-      'web would mount /run/docker.sock from outside the restore test',
+      'web would mount /run/docker.sock, which is not part of the restored test data',
     )
     expect(breach({}, [{Type: 'volume', Name: 'photos', Source: '/photos'}])).to.equal(
-      'web would mount /photos from outside the restore test',
+      'web would mount /photos, which is not part of the restored test data',
     )
     const hostile = {
       CapAdd: ['SYS_ADMIN'],

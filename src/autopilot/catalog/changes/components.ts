@@ -136,7 +136,7 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
     kind: 'component-empty',
     subject: subjectSince(name, previous),
     severity: 'problem',
-    message: `${dataLoss}, and its disk may be missing. It had ${counted(filesBefore, 'file')} before`,
+    message: `${dataLoss} (it had ${counted(filesBefore, 'file')} before). Its disk may not be mounted`,
     nextStep,
     holds: [holdOf(previous)],
   }

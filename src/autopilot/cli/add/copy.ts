@@ -43,7 +43,7 @@ export function parseDestination(typed: string, environment: AppEnvironment): Re
   if (hasPasswordInUrl(typed)) {
     return fail(
       'usage',
-      'the URL of the destination contains a password, which other users can see in a command line',
+      'the URL of the destination contains a password, which other users could see in the process list',
       {
         hint: 'Put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in a file, and use: homelab autopilot add copy URL --environment-file FILE',
       },
@@ -118,7 +118,7 @@ export async function sharedDiskWarning(
   for (const disk of [...disks, {folder: '/', label: 'the system disk'}]) {
     if (disk.folder === undefined || !(await isFolderResponsive(disk.folder)) || !isSameDisk(folder, disk.folder))
       continue
-    return `${folder} is on ${disk.label}, so its copies would be lost with that disk. If you meant to use a different disk, mount it there and run: ${adoptCommand({name})}`
+    return `${folder} is on ${disk.label}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand({name})}`
   }
 
   return undefined

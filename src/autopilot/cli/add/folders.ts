@@ -41,10 +41,10 @@ export function checkReadable(folder: string, host: RemoteHost | undefined, prog
     const records = yield* query(INSPECT, ['sh', folder], host, programs)
     if (tagged(records, 'missing').length > 0)
       return fail('not-found', `${folder} does not exist${onHost}`, {
-        hint: 'Check the path, and that its disk is mounted',
+        hint: 'Check that the path is correct and the disk is mounted',
       })
     if (tagged(records, 'denied').length > 0)
-      return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Use a login that can read the folder'})
+      return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Log in as a user who can read the folder'})
     return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
   })
 }
@@ -62,8 +62,11 @@ export async function checkSeparate(
   const paths = (await kindOf(service).layout?.paths(service, programs))?.unwrapOr(service.paths) ?? []
   const hint = 'Store the backups in a new, empty folder'
   for (const folder of folders) {
-    if (excludedFolders(service, paths, [folder]).isErr() || paths.some((own) => isSameAddress(folder, own)))
-      return fail('usage', `the backups of ${service.name} would be stored among its files, in ${folder}`, {hint})
+    if (excludedFolders(service, paths, [folder]).isErr() || paths.some((own) => isSameAddress(folder, own))) {
+      const message = `the backups of ${service.name} cannot be stored in ${folder}, which overlaps the files to back up`
+      return fail('usage', message, {hint})
+    }
+
     const [file] = filesBesideBackups(paths, [folder], settings.services)
     if (file !== undefined)
       return fail(

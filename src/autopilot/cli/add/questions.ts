@@ -55,7 +55,7 @@ export const removableQuestion: Question = {
   key: '--removable',
   ask: 'Is the disk always connected?',
   choices: () => [
-    {value: '', text: 'Always', details: 'the autopilot reports a problem if the disk is disconnected'},
+    {value: '', text: 'Always', details: 'a disconnected disk is reported as a problem'},
     {value: 'yes', text: 'Only sometimes', details: 'you get an alert when the newest copy on the disk is too old'},
   ],
 }
@@ -87,7 +87,7 @@ export function copyQuestions(typed: Typed, environment: AppEnvironment): Questi
       when: isFolder,
       choices: () => [
         {value: '', text: 'No', details: 'anyone who has the disk can read the copies'},
-        {value: 'yes', text: 'Yes', details: 'needs restic; a restore needs the password from your recovery kit'},
+        {value: 'yes', text: 'Yes', details: 'uses restic; restoring needs the password in your recovery kit'},
       ],
     },
     {

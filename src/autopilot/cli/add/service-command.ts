@@ -74,7 +74,7 @@ export abstract class AddServiceCommand extends AddCommand {
     const host = hostFlag(flags)
     if (host === undefined) {
       const folder = localPath(typed, this.environment)
-      this.refuseIfDeployed(folder, 'Name the machine that has the folder: --host USER@HOST')
+      this.refuseIfDeployed(folder, 'To back up the folder over SSH, add --host USER@HOST')
       return folder
     }
 

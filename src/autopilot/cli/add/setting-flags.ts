@@ -91,7 +91,7 @@ export function settingFlags(kinds: readonly Kind[]): Interfaces.FlagInput {
  */
 function refusedSecretFlag(fileFlag: string) {
   const refusal = failure('usage', 'a secret cannot be passed as a flag, because other users can see command lines', {
-    hint: `Omit the flag to be asked, or use --${fileFlag} FILE (- for stdin)`,
+    hint: `Omit the flag to enter the secret at a prompt, or use --${fileFlag} FILE (- for stdin)`,
   })
   return Flags.string({helpValue: 'SECRET', hidden: true, parse: () => Promise.reject(new CommandError(refusal))})
 }

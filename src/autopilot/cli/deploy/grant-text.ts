@@ -20,7 +20,7 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
   [
     /^\/pool\//,
     /^VM\.Allocate$/,
-    `With VM.Allocate on the pool ${TEST_POOL} or ${RESTORE_POOL}, the token can also create guests on these bridges, and overwrite or take over any stopped guest that is not protected.`,
+    `With VM.Allocate on the pool ${TEST_POOL} or ${RESTORE_POOL}, the token can also create guests on the network bridges that it may use, and overwrite or take over any stopped guest that is not protected.`,
   ],
 ]
 

@@ -159,7 +159,7 @@ function findContainer(pve: Pve, selector: string): Async<Guest | undefined> {
 
 function checkName(guest: Guest, name: string): Result<Guest, Failure> {
   if (guest.name === name) return ok(guest)
-  return fail('refused', `${guestLabel(guest)} must be named "${name}", like the autopilot deployment`, {
+  return fail('refused', `${guestLabel(guest)} must be named "${name}" to match the name of the autopilot deployment`, {
     hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
   })
 }
@@ -182,7 +182,7 @@ function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool
       'refused',
       `the autopilot's secrets would not be safe in ${label}, because other users have permissions on it: ${holders}`,
       {
-        hint: 'Remove the permissions of the other users, or choose another name and VMID: homelab autopilot deploy NAME --vmid VMID',
+        hint: 'Remove the permissions that other users have on the container, or deploy to a new container: homelab autopilot deploy NAME --vmid VMID',
         details: {reason: 'shared-container', vmid},
       },
     )

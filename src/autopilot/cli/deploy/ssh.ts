@@ -144,18 +144,18 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheld = [...new Set(restored.flatMap(({service}) => service ?? []))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
   )
-  const withheldText = `the key may not restore ${shortList(withheld)} as root, or from a folder or repository. For those restores, add --local or set deploy.restore_as_root`
+  const withheldText = `the key does not allow restores of ${shortList(withheld)} that need root or use a copy in a folder or repository. For those restores, add --local or set deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
     ...on('sftp').map(
       (label) =>
-        `on ${label}: the key may only use SFTP, but can access all files of that user, including its SSH keys`,
+        `on ${label}: the key may only use SFTP, but can access all files of the SSH user, including private keys`,
     ),
     ...on('shell').map(
       (label) =>
-        `on ${label}: the key may run ANY COMMAND as that user, because file backups, hooks and Docker need a full shell`,
+        `on ${label}: the key may run ANY COMMAND as the SSH user, because file backups, hooks and Docker need a full shell`,
     ),
-    ...onNodes.map((label) => `${label} is a node, so the key is EQUIVALENT TO ROOT on all nodes`),
+    ...onNodes.map((label) => `${label} is a cluster node, so the SSH key is EQUIVALENT TO ROOT on all nodes`),
   ]
   return [
     'SSH key of the container (cannot use forwarding or open a terminal):',

@@ -76,7 +76,7 @@ function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Set
     const found = `the certificate of ${address} has the SHA-256 fingerprint ${actual}`
     const compare = 'Compare the fingerprint with the one on the ESXi console, under View Support Information'
     if (expected.length > 0)
-      return fail('certificate-changed', `${found}, which is not the expected fingerprint`, {hint: compare})
+      return fail('certificate-changed', `${found}, which does not match --esxi-fingerprint`, {hint: compare})
     if (!prompt.possible)
       return fail('certificate-untrusted', found, {hint: `${compare}. Then add: --esxi-fingerprint ${actual}`})
     note(`${found}\n${compare}`)

@@ -24,7 +24,7 @@ export async function reportGuests(
   const scripted = guests.filter(({hasHelperScript}) => hasHelperScript).map(({name}) => name)
   if (scripted.length > 0) {
     command.note(
-      `the config file suggests the helper-script strategy to update ${scripted.join(', ')} (tag community-script). That strategy is not enabled, because it runs a script from the internet as root`,
+      `the helper-script strategy can update the applications in ${scripted.join(', ')} (tagged community-script). It runs a script from the internet as root, so it is not enabled. A comment in the config file shows how to enable it`,
     )
   }
 }

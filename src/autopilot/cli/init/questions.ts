@@ -96,11 +96,11 @@ const updates: Question = {
   ask: 'Update the packages in your containers?',
   choices: () => [
     {value: '', text: 'No'},
-    {value: 'report', text: 'Report available updates', details: 'needs SSH as root to the nodes'},
+    {value: 'report', text: 'Report available updates', details: 'needs root SSH to the nodes'},
     {
       value: 'apply',
       text: 'Install updates at night',
-      details: 'rolls back to a snapshot on failure; needs SSH as root to the nodes',
+      details: 'rolls back to a snapshot on failure; needs root SSH to the nodes',
     },
   ],
 }
@@ -116,7 +116,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
         {
           value: '',
           text: `All VMs and containers`,
-          details: `${counted(guests.length, 'guest')} now, and any that you create later`,
+          details: `${counted(guests.length, 'existing guest')}, and any that you create later`,
         },
         {value: 'except', text: 'All except some'},
       ],

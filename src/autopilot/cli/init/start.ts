@@ -48,7 +48,7 @@ export async function askStartPlan(
   const {askQuestions} = await import('../../../cli/terminal/questions.js')
   const daemons: Choice[] = [
     (await hasSystemd(autopilot.programs))
-      ? {value: 'install', text: 'On this machine', details: 'as a systemd service; the machine must be on at night'}
+      ? {value: 'install', text: 'On this machine', details: 'as a systemd service; keep the machine on at night'}
       : {
           value: 'serve',
           text: 'In this terminal',

@@ -41,7 +41,7 @@ export function installAutopilot(
 function afterBreakIn(configFile: string): Note {
   return {
     subject: SUBJECT,
-    message: `the old backup signing key was not restored, because an intruder may know it. The intruder may also know every secret in ${configFile}`,
+    message: `the old backup signing key was not restored, because it may have been stolen in the break-in, along with every secret in ${configFile}`,
     hint: `Delete ${SIGNING_KEY} if the config folder has one, and replace all passwords, tokens and SSH keys. Then: homelab autopilot backup run && homelab autopilot recovery-kit`,
   }
 }

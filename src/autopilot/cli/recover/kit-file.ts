@@ -52,13 +52,13 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
   const hasLogin = (content.variables ?? content.files) !== undefined
   return [
     isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
-    isLocal && `read all backups at ${destination}, given access to its disk`,
-    hasLogin && 'use your account at the storage provider, with all permissions of the login in the kit',
+    isLocal && `read all backups at ${destination} if they also have access to the backup disk`,
+    hasLogin && 'use your account at the storage provider, as far as the credentials in this kit allow',
     ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
     (hasEncryptedBundle || config !== undefined) &&
       'get every secret that your config file refers to, including the logins of your other destinations',
     servers.length > 0 &&
-      `read the guest backups on ${servers.join(', ')}, and delete them if the storage login in the kit allows it`,
+      `read the guest backups on ${servers.join(', ')}, and delete them if the credentials in this kit allow deletion`,
     key !== undefined && 'sign forged backups, which a restore would accept',
   ].filter((risk) => risk !== false)
 }
@@ -84,7 +84,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
   if (/^(?:backup:|## Start from nothing)/m.test(content))
     return invalid(
-      'the kit was made by an earlier version of homelab',
+      'it was made by an earlier version of homelab, in a format that this version cannot read',
       'Follow the steps that are printed on the recovery kit, or use --from DESTINATION',
     )
   const lineCounter = new LineCounter()
@@ -96,7 +96,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   if (parsed.success) {
     const {config, folder, repository} = parsed.data
     return (config ?? folder ?? repository) === undefined
-      ? invalid('the kit names no folder or repository with backups')
+      ? invalid('it has no "folder" or "repository" line that says where the backups are')
       : ok(parsed.data)
   }
 

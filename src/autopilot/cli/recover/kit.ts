@@ -287,7 +287,7 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
     ...(locked === undefined
       ? []
       : [
-          `the password of a repository might exist only on this machine; to print it in the recovery kit: ${PRINT}${flag}`,
+          `the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${PRINT}${flag}`,
         ]),
     ...unprintedKeys(autopilot, storages).map(
       (name) => `the encryption key of ${name} may exist only on the nodes; to print it in the recovery kit: ${PRINT}`,

@@ -130,7 +130,9 @@ export function readBundle(
       if (isUnauthenticated(backup) && !isEncrypted) yield* await requireTrust(host, address)
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
-      const skipped = hasNewer ? ['the newest recovery bundle, which is damaged or has no valid signature'] : []
+      const skipped = hasNewer
+        ? ['the latest changes, because a newer bundle is damaged or has no valid signature']
+        : []
       return ok({time: backup.time, index, exportFiles, skipped})
     }
   })
@@ -162,7 +164,7 @@ function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
   }
 
   return failure('not-found', `no recovery bundle found in ${address}`, {
-    hint: 'Check the address, and that its disk is mounted. A destination receives its recovery bundle with the first backup',
+    hint: 'Check that the address is correct and the backup disk is mounted. A destination has no recovery bundle until the first backup has run',
   })
 }
 

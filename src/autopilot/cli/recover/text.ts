@@ -10,7 +10,7 @@ import {PRIMARY} from '../../settings/target.js'
 
 const HEADINGS: Readonly<Record<ServiceReport['status'], string>> = {
   healthy: 'Recovered and healthy',
-  unchecked: 'Recovered, but not checked',
+  unchecked: 'Recovered, but health not checked',
   unhealthy: 'Restored, but not working',
   failed: 'Not recovered',
   open: 'Not finished',
@@ -84,7 +84,7 @@ function section(heading: string, items: readonly string[]): string[] {
 function plannedLine({backup, guest, isLate, kind, name, restoreRun}: PlannedService): string {
   const details = [
     backup === undefined
-      ? 'its backup will be chosen after the backup storages have been added to the cluster'
+      ? 'the backup to restore will be chosen once the backup storages are added to the cluster'
       : `backup from ${asTime(new Date(backup.time).toISOString())} in ${backup.place ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
     guest && `VMID ${guest.vmid} on ${guest.node}`,
     kind === 'system' && 'restored to a folder, not in place',

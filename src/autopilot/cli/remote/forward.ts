@@ -98,7 +98,7 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
-    ? `Redirect the output instead: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
+    ? `To save the recovery kit on this machine, redirect the output: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
     : `To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
   return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
     hint,

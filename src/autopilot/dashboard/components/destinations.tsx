@@ -73,7 +73,7 @@ function FolderUsage({
         Uses about {formatSize(usedBytes)}
         {space !== undefined && ` of the available ${formatSize(space.availableBytes)}`}.
         {peakBytes !== undefined &&
-          ` Forecast: up to ${formatSize(peakBytes)} once the retention policy keeps its full number of backups.`}
+          ` Forecast: up to ${formatSize(peakBytes)} once the number of backups reaches the retention limit.`}
       </p>
       {missingBytes !== undefined && <State tone="warn">Needs {formatSize(missingBytes)} more space</State>}
     </>

@@ -51,9 +51,10 @@ function connect(database: Database, shell: Shell): Async<Connection> {
 
 function connectHint({kind}: Failure): string {
   if (kind === 'not-supported')
-    return 'Install mariadb-client. For a remote server, you can instead set image under databases: in the config file.'
-  if (kind === 'authentication') return 'Set user and password for this database under databases: in the config file.'
-  return 'Check that the server is running. If it has no socket, set its port under databases: in the config file.'
+    return 'Install mariadb-client. For a remote server, you can instead set "image" to a matching Docker image under "databases" in the config file.'
+  if (kind === 'authentication')
+    return 'Set "user" and "password" for this database under "databases" in the config file.'
+  return 'Check that the server is running. If it has no socket, set its port under "databases" in the config file.'
 }
 
 function dump(folder: string, {declared}: Database, login: Login, shell: Shell): Async<DumpContents> {
@@ -71,8 +72,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
     const accounts = accountsToDump(isAdmin, shell.dataPath !== undefined, declared?.database)
     const hasAccounts = accounts === 'all'
     if (databases.length === 0 && !hasAccounts) {
-      return fail('permission', 'the database login may not read any database', {
-        hint: 'Set user and password for this database under databases: in the config file.',
+      return fail('permission', 'the database user has no permission to read any database', {
+        hint: 'Set "user" and "password" for this database under "databases" in the config file.',
       })
     }
 
@@ -161,7 +162,7 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
         'not-supported',
         `a dump from ${sourceVersion} cannot be loaded into ${target.product} ${target.series}`,
         {
-          hint: `Install ${sourceVersion}. For a remote server, you can instead set image under databases: in the config file.`,
+          hint: `Install ${sourceVersion}. For a remote server, you can instead set "image" to a matching Docker image under "databases" in the config file.`,
         },
       )
     }
@@ -192,7 +193,7 @@ function serverOptions(settings: DumpContents['settings']): Result<string, Failu
     if (!/^[\w:;]+$/.test(value)) {
       return fail(
         'not-supported',
-        `cannot create a database server with the setting ${name} = ${JSON.stringify(value)}`,
+        `cannot load the dump: its server setting ${name} has the unsupported value ${JSON.stringify(value)}`,
       )
     }
 

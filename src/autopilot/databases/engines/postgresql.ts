@@ -74,13 +74,13 @@ function connect({declared}: Database, shell: Shell): Async<Connection> {
 function loginHint({message}: Failure, {dataPath}: Shell): string {
   if (/^program \S+ not found/.test(message)) {
     return dataPath === undefined
-      ? 'Install postgresql-client on the host, or set image for this database under databases: in the config file'
+      ? 'Install postgresql-client on the host, or set "image" to a PostgreSQL Docker image under "databases" in the config file'
       : 'Install the PostgreSQL client programs where the server runs, or set "consistency: stop" for the service'
   }
 
   return dataPath === undefined
-    ? 'Check server, port, user and password for this database under databases: in the config file'
-    : 'Add an entry to databases: with the path, and the user and password of a superuser'
+    ? 'Check the server, port, user and password of this database under "databases" in the config file'
+    : 'Add the database under "databases" in the config file, with its path and the user and password of a superuser'
 }
 
 function dump(folder: string, only: string | undefined, run: RunLoggedIn, shell: Shell): Async<DumpContents> {

@@ -56,7 +56,8 @@ interface Pending extends Draft, Checksums {
  */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
   return safeTry(async function* () {
-    if (at.disk.medium === undefined) return fail('refused', `cannot create ${addressOf(at)} in a read-only run`)
+    if (at.disk.medium === undefined)
+      return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
     const id = yield* tryInFolder(at, 'write to', () => idFor(label))
     const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))

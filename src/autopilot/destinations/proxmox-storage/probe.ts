@@ -55,7 +55,7 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
     if (task?.outcome === 'failed' && !NO_SNAPSHOT.test(task.exitStatus)) return fail('task-failed', task.exitStatus)
     return ok<ProbeResult>({
       isRefused: false,
-      reason: `the login of storage ${volume.storage} has permission to delete backups`,
+      reason: `the credentials of storage ${volume.storage} allow deleting backups`,
     })
   })
 }

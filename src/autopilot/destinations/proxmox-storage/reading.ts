@@ -119,7 +119,7 @@ export function checkCopyable(
   const {reads, service} = context
   const refuse = (subject: string) =>
     fail('not-supported', `${subject} is on a Proxmox Backup Server, which does not store backups as archive files`, {
-      hint: 'In backup.copies, set storage to a second Proxmox storage, such as another backup server. The guest is then backed up to both',
+      hint: 'Use a second Proxmox storage for the copies, such as another backup server: set "storage" in backup.copies. The guest is then backed up to both storages',
     })
   return safeTry(async function* () {
     if (accepted.includes('native')) return ok()

@@ -211,9 +211,11 @@ export class Repository {
    */
   gone(found: 'another one' | 'none'): Failure {
     const reason =
-      found === 'none' ? 'no repository was found at its address' : 'a different repository was found at its address'
+      found === 'none'
+        ? 'there is no repository at the configured address'
+        : 'a different repository is now at the configured address'
     return failure('refused', `the repository with the earlier backups is gone: ${reason}`, {
-      hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
+      hint: `Check whether the backup disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
   }

@@ -136,7 +136,7 @@ function upload(
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
       if (tree !== undefined) return writeTree(writing, tree, base?.id)
       if (stream !== undefined) return writeStream(writing, stream)
-      return fail('not-supported', `a restic repository cannot store this backup of ${service}`)
+      return fail('not-supported', `this backup of ${service} has a format that a restic repository cannot store`)
     })
   }
 

@@ -146,9 +146,10 @@ export function isEncrypted({element}: Disk): boolean {
 export function leftOutOf(domain: Element): LeftOut[] {
   const disks = disksOf(domain).flatMap((disk) => leftOutOfDisk(disk))
   const tpms = findAll(domain, 'devices/tpm/backend').flatMap((backend) => leftOutOfTpm(backend))
+  const hostFolderOf = (share: Element): string => attribute(find(share, 'source'), 'dir') ?? 'a folder'
   const shares = findAll(domain, 'devices/filesystem').map((share): LeftOut => ({
     name: `shared folder ${attribute(find(share, 'target'), 'dir')}`,
-    leftOut: `the shared files are in ${attribute(find(share, 'source'), 'dir') ?? 'a folder'} on the host`,
+    leftOut: `the shared files are in ${hostFolderOf(share)} on the host`,
     remedy: 'back up that folder as a service of type generic',
     belongsToHost: true,
   }))
@@ -169,7 +170,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
   }))
   const hasRemoteNvram = find(domain, 'os/nvram/source') !== undefined && nvramOf(domain) === undefined
   const nvram = hasRemoteNvram
-    ? [{name: 'UEFI variables', leftOut: 'the variables are not stored in a local file'}]
+    ? [{name: 'UEFI variables', leftOut: 'the NVRAM of the VM is not stored in a local file'}]
     : []
   return [...disks, ...tpms, ...nvram, ...memory, ...shares, ...devices, ...boot]
 }

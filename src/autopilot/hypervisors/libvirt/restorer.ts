@@ -68,7 +68,7 @@ export function domainRestorer(
       const guest = yield* guestFor(request)
       const {lacks, removed} = yield* createGuest(original.host, guest, request)
       const warnings = [
-        ...lacks.map((name) => `${guest.name} lacks ${name}, which is not in the backup`),
+        ...lacks.map((component) => `${guest.name} was restored without ${component}, which is not in the backup`),
         ...(removed.length === 0 ? [] : [`${guest.name} was restored without these settings: ${removed.join(', ')}`]),
       ]
       const done = `${service.name}: restored ${shortBackupId(request.backup.id)} as ${guest.name} in ${guest.folder}`

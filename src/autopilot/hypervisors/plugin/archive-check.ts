@@ -52,7 +52,8 @@ export class ArchiveCheck {
     if (!this.#splitter.isComplete) return 'the archive is truncated'
     // tar stops extracting at the first end-of-archive marker, so any data after it would be lost in a restore.
     if (this.#continuesAfterEnd) return 'the data consists of several tar archives instead of one'
-    if (this.#missing.size > 0) return `the archive has no data for ${[...this.#missing.values()].join(', ')}`
+    const missingComponents = [...this.#missing.values()].join(', ')
+    if (this.#missing.size > 0) return `the archive has no data for ${missingComponents}`
     return this.#hasData ? undefined : 'the archive contains no data'
   }
 }

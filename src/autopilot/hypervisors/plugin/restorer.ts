@@ -245,5 +245,5 @@ function dropReplaced(
     const unsaved = (yield* host.components(replaced)).filter(({name}) => !saved.has(name)).map(({name}) => name)
     if (unsaved.length > 0) return ok(kept(`the backup does not contain ${unsaved.join(', ')}`))
     return host.delete(replaced).map(() => restored)
-  }).orElse(({message}) => ok(kept(`deleting that guest failed: ${message}`)))
+  }).orElse(({message}) => ok(kept(`the plugin could not delete it: ${message}`)))
 }

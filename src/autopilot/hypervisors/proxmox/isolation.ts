@@ -74,8 +74,9 @@ function connection(type: GuestType, vmid: number, key: string, text: string): s
   if (DISK[type].test(key)) return diskConnection(type, vmid, key, text)
   if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `${key} is ${text}`
   if (key === 'lock') return `${key} is ${text}`
-  if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `${key} uses ${text} of the node`
-  return HARMLESS[type].test(key) ? undefined : `${key} connects the guest to its node (${text.split('\n')[0]})`
+  if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `${key} uses the node's device ${text}`
+  const [firstLine] = text.split('\n')
+  return HARMLESS[type].test(key) ? undefined : `${key} may give the guest access to its node (${firstLine})`
 }
 
 function diskConnection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
@@ -85,5 +86,5 @@ function diskConnection(type: GuestType, vmid: number, key: string, text: string
   const own = new RegExp(`^[^:/]+:(?:${vmid}/)?(?:vm|subvol|base)-${vmid}-[^/]*$`)
   return storage !== undefined && own.test(volume)
     ? undefined
-    : `${key} is ${volume}, which is not a volume of this guest`
+    : `the drive ${key} uses ${volume}, which is not a volume of this guest`
 }

@@ -38,7 +38,8 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
     const settings = settingNames((failed.details?.['settings'] ?? []) as string[])
-    const message = `only root can restore ${settings}, and ${enabled.error.message}`
+    const whyRootIsDenied = enabled.error.message
+    const message = `only root can restore ${settings}, and ${whyRootIsDenied}`
     return {...failed, ...enabled.error, message, details: {...failed.details, ...enabled.error.details}}
   }
 

@@ -35,8 +35,9 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
     const planned = service.mounts?.get(destination)
     // An anonymous volume is not lost when Compose recreates a container, because the new container inherits it.
     const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
+    const newSource = planned ?? 'nothing'
     if (planned !== source && !isKept)
-      return err(refusal(project, `${name} would mount ${planned ?? 'nothing'} instead of ${source} at ${destination}`))
+      return err(refusal(project, `${name} would mount ${newSource} instead of ${source} at ${destination}`))
   }
 
   return ok()

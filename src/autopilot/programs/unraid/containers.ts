@@ -175,7 +175,8 @@ function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Con
     const lost = volumes.find(({source}) => filled.includes(source))
     if (lost === undefined) return ok(template)
     const hint = `Copy the files from ${lost.source} to the appdata folder of ${name}, and add a path for ${lost.destination} to its template`
-    return err({...cannotRecreate(name, `the container would lose its files in ${lost.destination}`), hint})
+    const reason = `the container would lose its files in ${lost.destination}, which its template does not mount`
+    return err({...cannotRecreate(name, reason), hint})
   })
 }
 

@@ -127,10 +127,8 @@ class LenientRun {
     }
 
     if (isOutcomeUnknown(result.error)) return err(result.error)
-    this.note(
-      first,
-      defined({message: `this resource is not restored: ${message.replace(`${titleOf(first)}: `, '')}`, hint}),
-    )
+    const reason = message.replace(`${titleOf(first)}: `, '')
+    this.note(first, defined({message: `this resource is not restored: ${reason}`, hint}))
     return ok(undefined)
   }
 
@@ -202,7 +200,8 @@ class LenientRun {
     const settings = applyPatch({}, resource.patch({}))
     if (!Object.hasOwn(settings, key) || INDIVISIBLE_KINDS.has(kind)) {
       this.manual = this.manual.filter(({subject}) => subject !== titleOf(resource))
-      this.note(resource, {message: `this resource is not restored: ${`${key} ${message}`.trim()}`})
+      const reason = `${key} ${message}`.trim()
+      this.note(resource, {message: `this resource is not restored: ${reason}`})
       return undefined
     }
 

@@ -47,7 +47,7 @@ export async function missingResourceOf(
   if (/^virtiofs\d+$/.test(key)) {
     const path = entriesOf('directory-mapping', first, host)[0]?.get('path')
     return path === undefined
-      ? {reason: `the directory mapping ${first} has no folder on this node`}
+      ? {reason: `this node has no folder for the directory mapping ${first}`}
       : missingPath(path, host)
   }
 

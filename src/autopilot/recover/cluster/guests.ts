@@ -84,19 +84,20 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
 
     let reason: Note | undefined
     const warnings: Note[] = []
-    const homeless = placed.find(({mapped}) => mapped === undefined)?.storage
+    const unmappedStorage = placed.find(({mapped}) => mapped === undefined)?.storage
     if (occupant?.isSame === false) {
-      const hint = 'Move that guest to another VMID and run the command again, or restore this one with a new VMID'
+      const hint =
+        'Move the existing guest to another VMID and run the command again, or restore the backup with a new VMID'
       reason = {
         subject,
         message: `VMID ${vmid} belongs to ${guestLabel(occupant.guest)}, which is left unchanged`,
         hint,
       }
-    } else if (occupant === undefined && homeless !== undefined) {
-      const hint = `Add a storage for guest disks, or choose one: --map storage:${shellWord(homeless)}=NAME`
+    } else if (occupant === undefined && unmappedStorage !== undefined) {
+      const hint = `Add a storage for guest disks, or choose one: --map storage:${shellWord(unmappedStorage)}=NAME`
       reason = {
         subject,
-        message: `${node.name} has no active storage for the disks that were on storage ${homeless}`,
+        message: `${node.name} has no active storage for the disks that were on storage ${unmappedStorage}`,
         hint,
       }
     } else if (occupant === undefined) {

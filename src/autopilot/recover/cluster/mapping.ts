@@ -39,11 +39,9 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
     const allowed = KINDS.filter((kind) => prefix === undefined || kind === prefix)
     const [kind, other] = allowed.filter((candidate) => old[candidate].includes(from))
     if (kind === undefined) {
+      const kindLabel = prefix ?? 'storage, bridge or node'
       const known = allowed.map((candidate) => `${listOf(old[candidate])} (${candidate}s)`).join('; ')
-      return invalid(
-        `the old cluster had no ${prefix ?? 'storage, bridge or node'} named ${from}`,
-        `Valid names from the old cluster: ${known}`,
-      )
+      return invalid(`the old cluster had no ${kindLabel} named ${from}`, `Use a name from the old cluster: ${known}`)
     }
 
     if (other !== undefined)
@@ -52,7 +50,7 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
         `Use ${kind}:${value} or ${other}:${value}`,
       )
     if (!available[kind].includes(to))
-      return invalid(`the new cluster has no ${kind} ${to}`, `Use one of ${listOf(available[kind])}`)
+      return invalid(`the new cluster has no ${kind} named ${to}`, `Use one of ${listOf(available[kind])}`)
     const earlier = map[kind].get(from) ?? to
     if (earlier !== to)
       return invalid(`${from} is already mapped to ${earlier} by another --map`, 'Remove one of the two --map values')

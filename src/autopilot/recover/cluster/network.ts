@@ -126,13 +126,16 @@ export class NetworkPlan {
       this.note(
         node,
         name,
-        'this bridge is now the management bridge, so its guests join the LAN. They may not have been on the LAN before',
+        'this bridge is the management bridge of the new node, so its guests join the LAN, even if they were isolated before',
       )
       return name
     }
 
     const replacement = this.add(oldNode, name, this.freeName(node, name))
-    return mapTo(replacement, `the bridge ${name} was a separate network, and is now the management bridge`)
+    return mapTo(
+      replacement,
+      `the bridge ${name} was a separate network, but the new node uses that name for its management bridge`,
+    )
   }
 
   /**

@@ -44,7 +44,7 @@ function addAcl(acl: SavedResource, translation: Translation, restored: Restored
   const {login, present} = translation.target
   const path = mappedPath(acl.id, translation, restored)
   if (path === undefined) {
-    selection.skip(acl, 'the permissions apply to a guest or storage that was not restored')
+    selection.skip(acl, 'the guest or storage that these permissions apply to was not restored')
     return
   }
 

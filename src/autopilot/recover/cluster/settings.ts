@@ -60,8 +60,9 @@ export class Selection {
    */
   without(resource: SavedResource, keys: readonly string[], reason: string): SavedResource {
     const found = keys.filter((key) => key in resource.settings)
-    const named = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
-    if (found.length > 0) this.note(resource, `this resource is restored without ${named.join(', ')}: ${reason}`)
+    const droppedSettings = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
+    if (found.length > 0)
+      this.note(resource, `this resource is restored without ${droppedSettings.join(', ')}: ${reason}`)
     return patched(resource, Object.fromEntries(found.map((key) => [key, null])))
   }
 }
@@ -116,7 +117,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   const {id, kind} = resource
   const [user] = target.login.split('!')
   if (kind === 'realm' && (id === 'pam' || id === 'pve')) {
-    selection.add(selection.without(resource, ['tfa'], 'no user has a second factor yet for two-factor login'))
+    selection.add(selection.without(resource, ['tfa'], 'users must first set up two-factor authentication again'))
     return
   }
 
@@ -130,7 +131,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
     const command = id.endsWith('@pve') ? `pveum passwd ${shellWord(id)}` : `adduser ${shellWord(id.slice(0, -4))}`
     selection.note(
       resource,
-      'the user needs a new password, and has no two-factor authentication',
+      'the user needs a new password, because passwords and two-factor authentication are not restored',
       `Run on the node: ${command}`,
     )
   }

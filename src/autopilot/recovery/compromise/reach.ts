@@ -65,7 +65,7 @@ export class BypassFinder {
 
     if (names.has(THIS_MACHINE))
       return {
-        reason: `the destination ${name} is hosted on this machine; if its address is a tunnel to another site, set its "place" key`,
+        reason: `the destination ${name} is hosted on this machine; if its address is a tunnel to another site, name that site in its "place" setting`,
       }
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
       return {
@@ -77,33 +77,39 @@ export class BypassFinder {
     })
     if (service !== undefined) {
       const login = service.host === undefined ? 'login' : 'SSH login'
-      return {reason: `the ${login} for the service ${service.name} also gives access to the server that hosts ${name}`}
+      return {
+        reason: `an intruder could use the ${login} for the service ${service.name} to access the server that hosts ${name}`,
+      }
     }
 
     const {esxiHosts = []} = autopilot.settings
     const esxi = esxiHosts.find((other) => isThere(other.name) || isThere(esxiHostname(other)))
     if (esxi !== undefined)
-      return {reason: `the login to the ESXi host ${esxi.name} also gives access to the server that hosts ${name}`}
+      return {
+        reason: `an intruder could use the login to the ESXi host ${esxi.name} to access the server that hosts ${name}`,
+      }
     const otherStorage = storages.find(({options, type}) => {
       const isSameLogin = type === 'pbs' && storage !== undefined && options['username'] === storage.options['username']
       return options['server'] !== undefined && isThere(String(options['server'])) && !isSameLogin
     })
     if (otherStorage !== undefined)
       return {
-        reason: `the login for the storage ${otherStorage.storage} also gives access to the server that hosts ${name}`,
+        reason: `an intruder could use the login for the storage ${otherStorage.storage} to access the server that hosts ${name}`,
       }
     const other = destinationsOf(autopilot.settings).find(
       (candidate) => candidate.name !== name && this.#leadsTo(candidate, destination, host, isThere),
     )
     if (other !== undefined)
-      return {reason: `the login for the destination ${other.name} also gives access to the server that hosts ${name}`}
+      return {
+        reason: `an intruder could use the login for the destination ${other.name} to access the server that hosts ${name}`,
+      }
 
     // The backup server might itself be a guest on a hypervisor that the attacker controls. Most guests' IP addresses
     // are unknown, so we cannot check. Report this risk unless the server is off-site or has a `place` setting.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     const hypervisor = nodes.length > 0 ? 'the cluster' : 'an ESXi host'
     return {
-      reason: `the destination ${name} may be hosted on ${hypervisor}; if it is a separate machine, set its "place" key`,
+      reason: `the destination ${name} may be hosted on ${hypervisor}; if it is a separate machine, name its location in its "place" setting`,
       isUncertain: true,
     }
   }

@@ -78,9 +78,9 @@ export async function survivorsOfCompromise(
     const {backup, name} = target.destination
     const storage = parseBackupVolume(receipt.id)?.storage
     const source = kitSources.find((other) => other === name) ?? kitSources[0]
-    const print = `homelab autopilot recovery-kit${source === undefined ? '' : ` --destination ${source}`}`
+    const printCommand = `homelab autopilot recovery-kit${source === undefined ? '' : ` --destination ${source}`}`
     if (storage !== undefined && unprintedKeys(autopilot, locations.cluster.storages).includes(storage))
-      return `the encryption key of ${name} may exist only on the nodes; to print a copy: ${print}`
+      return `the encryption key of ${name} may exist only on the nodes; to print a recovery kit with the key: ${printCommand}`
 
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
@@ -91,14 +91,14 @@ export async function survivorsOfCompromise(
       return undefined
     const [kitOrBundle] = opening
     if (kitOrBundle !== undefined)
-      return `${kitOrBundle.name} does not list this copy in ${name} yet; ${kitOrBundle.update}`
+      return `${kitOrBundle.name} does not list this service's copy in ${name} yet; ${kitOrBundle.update}`
     if (storage === undefined && source !== name)
       return `${name} has no recovery bundle; to store it: homelab autopilot backup copy --to ${name}`
     if (source === undefined && bundleTargets(settings).length > 0)
-      return `no recovery bundle would survive, so a recovery could not find the backups in ${name}`
+      return `no recovery bundle would survive a break-in, so a recovery could not find the backups in ${name}`
     return storage === undefined
-      ? `no current recovery kit has the password of ${name}; to print one: ${print}`
-      : `no current recovery kit explains how to reach ${name}; to print one: ${print}`
+      ? `no current recovery kit has the password of ${name}; to print a new kit: ${printCommand}`
+      : `no current recovery kit has the connection details of ${name}; to print a new kit: ${printCommand}`
   }
 
   return services.map((service): Survivor => {
@@ -142,7 +142,9 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
     .filter(({destination, digests}) => destination === undefined || 'config' in digests)
     .map(({destination, isChosen, targets}) => ({
       name: 'the recovery kit',
-      update: `to print a new kit: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
+      update: isChosen
+        ? `to print a new kit: homelab autopilot recovery-kit --destination ${destination}`
+        : 'to print a new kit: homelab autopilot recovery-kit',
       hasKit: true,
       // A recovery kit either holds the passwords itself, or only gives access to one backup destination. Assume that
       // the first kind has all current passwords.
@@ -188,7 +190,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined
-      : `the disconnected disk of ${name} is not counted: it has been offline for too long, or max_age is not set`
+      : `the disconnected disk of ${name} may no longer exist: it has been offline for too long, or max_age is not set`
     outcomes.push({target, receipt: other, doubt})
   }
 

@@ -17,7 +17,7 @@ export function checkIdentity(service: ServiceSettings, record: ApplicationRecor
   const refuse = (setting: string): Result<void, Failure> =>
     fail(
       'refused',
-      `the backup was made with the setting "${setting}", but ${service.name} is now configured differently`,
+      `the backup was made with the setting "${setting}", but the config file no longer sets that for ${service.name}`,
       {
         hint: `Set "${setting}" for ${service.name} in the config file, or restore the files with --to DIR`,
       },

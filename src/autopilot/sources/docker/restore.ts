@@ -290,13 +290,14 @@ function obtainImages(
 
       // The backed-up version of the Docker image is no longer available. Look for a replacement that the user has
       // tagged `homelab-substitute:ID`.
-      const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
-      const substitute = yield* findImage([mark], host, programs)
+      const substituteTag = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
+      const substitute = yield* findImage([substituteTag], host, programs)
       if (substitute !== undefined) {
         images.set(image.id, substitute)
-        substitutes.push(`the image ${mark} is used instead of the backed-up version of ${image.name}`)
+        substitutes.push(`the image ${substituteTag} is used instead of the backed-up version of ${image.name}`)
       } else if (image.isBuilt !== true) {
-        const hint = `Load the image with docker load, or tag a compatible image to use instead: ${shellLine(['docker', 'tag', 'IMAGE', mark])}`
+        const tagCommand = shellLine(['docker', 'tag', 'IMAGE', substituteTag])
+        const hint = `Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
         return err({...obtained.error, hint})
       }
     }

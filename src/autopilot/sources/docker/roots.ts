@@ -154,7 +154,7 @@ export function chooseRoots(
   const warnings = kept.map((stored) =>
     isExcluded(stored)
       ? `${stored} is left as it is, because it is excluded from the backup`
-      : `${stored} is left as it is, because ${service} only reads it. To restore it too: ${restoreCommand(service, stored)}`,
+      : `${stored} is left as it is, because ${service} mounts it read-only. To restore it too: ${restoreCommand(service, stored)}`,
   )
   for (const stored of chosen) {
     const target = targetOf(stored)

@@ -113,7 +113,7 @@ export class Journal {
   /** Records an attempt at a restore, before the attempt changes anything. */
   add(attempt: Attempt): Async<void> {
     return tryFiles('record the restore', () => {
-      if (this.#folder === undefined) throw new Error('there is no state folder to keep the restore journal in')
+      if (this.#folder === undefined) throw new Error('the autopilot has no state folder')
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       const number = Number.parseInt(path.basename(this.#files().at(-1) ?? '0'), 10) + 1
       const temporary = path.join(this.#folder, 'next.tmp')

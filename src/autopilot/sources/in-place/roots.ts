@@ -151,8 +151,9 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): A
       // If a parent directory of the path no longer exists on the host, restore that directory too.
       const start = between[gap] ?? stored
       const name = rebase(start, folder, topName)
-      if (gap >= 0 && kinds[gap] !== 'missing')
-        return err(obstacle(stored, `${toText(name)} is now a ${kinds[gap]} instead of a folder`))
+      const fileType = kinds[gap]
+      if (gap >= 0 && fileType !== 'missing')
+        return err(obstacle(stored, `${toText(name)} is now a ${fileType} instead of a folder`))
       roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
     }
 

@@ -87,7 +87,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Asy
       if (!blocks || total <= freeBytes) continue
       const amounts = `the restore needs ${formatSize(total)} in ${toText(base)}, but only ${formatSize(freeBytes)} are free`
       return fail('no-capacity', amounts, {
-        hint: `Replaced files are kept, so both versions must fit. Free some space, for example in ${DISPLACED_FOLDER} folders, or restore less with --path`,
+        hint: `A restore keeps the files that it replaces, so both versions must fit. Free some space, for example in the ${DISPLACED_FOLDER} folders of earlier restores, or restore fewer files with --path`,
       })
     }
 

@@ -183,7 +183,7 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
   if (stuck === undefined) return ok()
   return fail(
     'refused',
-    `cannot replace ${toText(stuck)}: it is or contains a mount point, backups, or files that a restore moved aside`,
+    `cannot replace ${toText(stuck)}: that would also move a mount point, backups, or files kept from an earlier restore`,
     {
       hint: 'Unmount the disk or move those files elsewhere, and run the same command again',
     },

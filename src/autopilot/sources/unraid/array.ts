@@ -147,9 +147,8 @@ export function withArrayChecks(
     }
 
     const hint = `To restore only one of the two paths, use: --in-place --path ${outer}`
-    return errAsync(
-      failure('refused', `${inner} and ${outer} are the same files, so restoring both could destroy them`, {hint}),
-    )
+    const message = `${inner} and ${outer} are the same files under two paths, so restoring both could destroy them`
+    return errAsync(failure('refused', message, {hint}))
   }
 
   return {

@@ -60,9 +60,10 @@ export function checkAssignments(
     (file) => overlaps(file, part?.path ?? '/') && roots.some((path) => overlaps(file, path)),
   )
   if (target !== undefined || assignment === undefined) return okAsync()
+  const requestedFiles = part?.path ?? `all of ${name}`
   const reason = `older disk assignments in ${assignment} could make Unraid overwrite a data disk`
   return errAsync(
-    failure('refused', `cannot restore ${part?.path ?? `all of ${name}`} in place: ${reason}`, {
+    failure('refused', `cannot restore ${requestedFiles} in place: ${reason}`, {
       hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as the recovery kit lists them',
     }),
   )

@@ -75,9 +75,11 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
     async warnings(service, programs) {
       const {container, host} = service
       const warnings = (await files.warnings?.(service, programs)) ?? []
-      const template =
+      const templateOrReason =
         container === undefined ? undefined : await currentTemplate({host, programs}, container).unwrapOr(undefined)
-      return typeof template === 'string' ? [...warnings, `the backup has no Unraid template: ${template}`] : warnings
+      return typeof templateOrReason === 'string'
+        ? [...warnings, `the backup has no Unraid template: ${templateOrReason}`]
+        : warnings
     },
 
     prepareRestore: (service, backup, programs) =>

@@ -99,11 +99,11 @@ describe('the databases setting', () => {
 
   it('names each key that is missing or has no effect', () => {
     expect(problemsOf({engine: 'mysql', port: 3306})).to.deep.equal([
-      'databases.0.port this key cannot be used without the server key',
+      'databases.0.port this setting applies only to a database that has a "server" setting',
       'databases.0.path is missing',
     ])
     expect(problemsOf({engine: 'postgresql', server: 'db.lan', path: '/srv/db'})).to.deep.equal([
-      'databases.0.path this key cannot be used with the server key',
+      'databases.0.path this setting cannot be combined with "server"',
     ])
     expect(problemsOf({engine: 'mongodb', path: '/srv/db'})).to.deep.equal([
       'databases.0.engine mongodb databases cannot be dumped',

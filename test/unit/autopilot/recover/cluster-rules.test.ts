@@ -60,7 +60,7 @@ describe('the --map flag of a recovery', () => {
     ['local-lvm:local-zfs', 'expected KIND:OLD=NEW'],
     ['nas=local', 'nas is both a storage and a node'],
     ['bridge:vmbr9=vmbr0', 'the old cluster had no bridge named vmbr9'],
-    ['local-lvm=tank', 'the new cluster has no storage tank'],
+    ['local-lvm=tank', 'the new cluster has no storage named tank'],
     ['local-lvm=local,local-lvm=local-zfs', 'already mapped to local'],
   ] as const) {
     it(`rejects the mapping ${value}`, () => {

@@ -134,7 +134,7 @@ function restoreGrants(guests: Guests): NodeGrant[] {
   const asRoot = {
     storages: ANY_STORAGE,
     isRootBecause:
-      'with deploy.restore_as_root, an intruder could restore a forged archive that gives a guest access to the disks of the node',
+      'deploy.restore_as_root is on, so an intruder could restore a forged archive that gives a guest access to the disks of the node',
   }
   return [
     ...guests.grant(
@@ -162,7 +162,7 @@ function secretGrants(guests: Guests): NodeGrant[] {
   )
   if (guests.settings.deploy?.storage_passwords === true) {
     const isRootBecause =
-      'with deploy.storage_passwords, an intruder could use a storage password to upload a forged backup and restore it'
+      'deploy.storage_passwords is on, so an intruder could use a storage password to upload a forged backup and restore it'
     const describe = (guestNames: string) => `read the passwords of the backup storages of ${guestNames}`
     grants.push(...guests.grant(backedUp, describe, [readStoragePassword], {isRootBecause}))
   }

@@ -102,7 +102,7 @@ __DATA__
 
 const REFUSAL =
   'the SSH key of the autopilot may not run this command. If the config file or the guest has changed, run: homelab autopilot deploy. ' +
-  'To restore from a backup copy or as root, set deploy.restore_as_root or add --local'
+  'For a restore that needs root or uses a backup copy, set deploy.restore_as_root or add --local'
 
 /**
  * Returns the source of the SSH forced command, with its rules appended.

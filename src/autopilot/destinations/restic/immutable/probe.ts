@@ -81,7 +81,9 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
     // read the policy, which a backup-only key cannot do.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
-    return ok(isAdministrator ? allowed('reading the bucket policy, and probably also removing that policy') : REFUSED)
+    return ok(
+      isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy too') : REFUSED,
+    )
   })
 }
 
@@ -93,8 +95,10 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
   return safeTry(async function* () {
     if ((yield* request('GET')).status !== 200) {
       const created = yield* request('PUT', CONTENTS)
-      if (!isSuccess(created))
-        return fail('refused', `cannot store the test file: the server returned ${created.status}`)
+      if (!isSuccess(created)) {
+        const message = `cannot upload the file for the immutability test: the server returned ${created.status}`
+        return fail('refused', message)
+      }
     }
 
     const overwritten = yield* request('PUT', CONTENTS)
@@ -103,7 +107,9 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     // Check that the credentials can read the test file. With wrong credentials, the refused deletion would not prove
     // that the repository is immutable.
     const {body, status} = yield* request('GET')
-    return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the test file: the server returned ${status}`)
+    return body === CONTENTS
+      ? ok(REFUSED)
+      : fail('refused', `cannot read the file for the immutability test: the server returned ${status}`)
   })
 }
 

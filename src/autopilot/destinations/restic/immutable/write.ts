@@ -24,7 +24,7 @@ export function writeFinal(
     if (stream === undefined)
       return fail(
         'not-supported',
-        `a restic repository cannot store this backup of ${service}, because its data cannot be streamed`,
+        `this backup of ${service} has a format that an immutable restic repository cannot store`,
       )
     const sizeBytes = yield* receipt.sizeBytes === undefined ? lengthOf(stream) : okAsync(receipt.sizeBytes)
     const hostname = label.computer ?? os.hostname()

@@ -146,7 +146,7 @@ export class MirrorTree {
     const {prefix, unclaimed} = this.#open.at(-1)!
     const name = path.slice(prefix.length)
     if (['', '.', '..'].includes(name) || path === INDEX_FILE)
-      throw new Error('a file has a reserved name that cannot be stored')
+      throw new Error('a file cannot be stored because its name is reserved for internal use')
     if (!unclaimed.delete(name)) return undefined
     const file = this.#locate(path)
     const stats = fs.lstatSync(file)

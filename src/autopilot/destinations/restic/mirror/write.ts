@@ -78,7 +78,7 @@ export function writeMirror(
       .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
       .orElse((failed) => {
         if (failed.kind !== 'not-supported') return err(failed)
-        const warning = `an incremental transfer was not possible, so all files were read again and stored as one tar stream: ${failed.message}`
+        const warning = `could not transfer only the changed files (${failed.message}), so all files were read again and stored as one tar archive`
         return ResultAsync.fromSafePromise(mirror.remove())
           .andThen(() => writeStream(writing, stream))
           .map((stored) => ({...stored, warnings: [...stored.warnings, warning]}))

@@ -156,7 +156,7 @@ function requireOwner(folder: string, created: string): Result<void, Failure> {
   return owners.andThen(([owner, user]) =>
     owner === user
       ? ok()
-      : fail('refused', `cannot prune ${folder}: it belongs to the user with ID ${owner}`, {
+      : fail('refused', `cannot prune ${folder}: the repository belongs to another user (UID ${owner})`, {
           hint: `Run the command as that user: sudo -u '#${owner}' homelab …`,
         }),
   )

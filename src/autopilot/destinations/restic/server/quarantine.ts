@@ -33,9 +33,9 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
     if (lacking !== undefined) {
       return fail(
         'refused',
-        `the quarantine would leave no usable repository: ${path.join(folder, lacking)} has no files from before ${new Date(time).toISOString()}`,
+        `the quarantine would leave no usable repository: ${path.join(folder, lacking)} has no files that were uploaded before ${new Date(time).toISOString()}`,
         {
-          hint: 'Check the time given in --after. A repository loses its upload times if it is copied without cp -a, or pruned with restic itself',
+          hint: 'Check the time given in --after. The quarantine relies on file modification times, which are lost if the repository is copied without cp -a or pruned directly with restic',
         },
       )
     }

@@ -50,7 +50,7 @@ export function listVms(esxi: Esxi): Async<Inventory> {
 export function refresh(esxi: Esxi, {name, ref}: Pick<Vm, 'name' | 'ref'>): Async<Vm> {
   return esxi.properties(ref, PROPERTIES).andThen((values) => {
     const vm = vmOf({ref, values})
-    return vm === undefined ? fail('not-found', `${esxi.name} reports the VM ${name} as invalid`) : ok(vm)
+    return vm === undefined ? fail('not-found', `${esxi.name} reports the VM ${name} as invalid (unreadable)`) : ok(vm)
   })
 }
 
@@ -105,11 +105,12 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): Async<Vm> {
     const namesake = inventory.vms.find((other) => other.name === name)
     if (namesake !== undefined)
       return fail('not-found', `${name} on ${esxi.name} is not the VM with the uuid ${uuid}`, {
-        hint: `If that VM replaces the configured VM, set uuid: ${namesake.uuid}`,
+        hint: `If you recreated the VM, update its service in the config file with uuid: ${namesake.uuid}`,
       })
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
     const invalid = inventory.invalid.join(', ')
-    return fail('not-found', `the state of ${name} is unknown, because ${esxi.name} has invalid VMs: ${invalid}`, {
+    const message = `the state of ${name} is unknown; it may be one of the invalid (unreadable) VMs on ${esxi.name}: ${invalid}`
+    return fail('not-found', message, {
       hint: 'Check the datastores of those VMs in the ESXi Host Client',
       details: {invalid: inventory.invalid},
     })
@@ -153,7 +154,8 @@ function changePower(esxi: Esxi, vm: Vm, wanted: string, change: () => Async<unk
 }
 
 function awaitPower(esxi: Esxi, vm: Vm, wanted: string): Async<Vm> {
-  const late = `${vm.name} has not ${wanted === 'poweredOn' ? 'started' : 'shut down'} within 10 minutes`
+  const startedOrShutDown = wanted === 'poweredOn' ? 'started' : 'shut down'
+  const late = `${vm.name} has not ${startedOrShutDown} within 10 minutes`
   return esxi.waitFor(POWER_MS, late, () => refresh(esxi, vm).map((now) => (now.power === wanted ? now : undefined)))
 }
 

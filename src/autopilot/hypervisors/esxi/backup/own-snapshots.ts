@@ -44,7 +44,7 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
       warnings: reasons.map((reason) => `the backup is only crash-consistent: ${reason}`),
     }))
   if (settings.backupMode !== 'quiesce' || !vm.isRunning) return take(false)
-  if (!vm.hasTools) return take(false, 'quiescing needs VMware Tools, which are not running')
+  if (!vm.hasTools) return take(false, 'quiescing (freezing the filesystems) needs VMware Tools, which are not running')
   return take(true).orElse((failed) => (failed.kind === 'task-failed' ? take(false, failed.message) : err(failed)))
 }
 

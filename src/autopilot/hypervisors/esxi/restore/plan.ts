@@ -86,7 +86,7 @@ export function planRestore(context: Context, request: RestoreRequest): Async<Re
         ? `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with new MAC addresses and its network disconnected`
         : `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with its original MAC addresses`
       const mayExist = !isClone && inventory.invalid.length > 0
-      const warning = `${esxi.name} has invalid VMs. If ${settings.vm} is one of them, unregister it before you restore it`
+      const warning = `${esxi.name} has invalid (unreadable) VMs. If ${settings.vm} is one of them, unregister it before you restore it`
       return ok({preview: described, text, warnings: mayExist ? [warning] : []})
     }
 

@@ -13,10 +13,7 @@ import type {AutopilotSettings, DestinationSettings} from './settings/settings.j
 import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
 
-/**
- * Whether a command is allowed to create backup folders and the signing key. `create` allows it, for the first backup.
- * `read` does not.
- */
+/** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
 export type FolderUse = 'create' | 'read'
 
 /** The settings, databases, programs and connections that an `Autopilot` instance depends on. */

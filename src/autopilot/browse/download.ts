@@ -28,9 +28,8 @@ export interface Download {
 }
 
 /**
- * The last bytes of a download are held back until tar has succeeded, so that a failed download is visibly truncated.
- * This many bytes cover the end-of-archive marker and its padding, which tar writes even when it fails. The extra byte
- * puts the cut in the middle of a 512-byte tar block.
+ * tar writes a valid end-of-archive marker even when it fails. So this many final bytes are sent only after tar has
+ * succeeded. A failed download then ends in the middle of a tar block, and is clearly incomplete.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 

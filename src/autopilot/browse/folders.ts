@@ -33,16 +33,16 @@ const BY_NAME = new Intl.Collator('en', {numeric: true})
 /** Lists one folder of a backup at a time. */
 export class FolderBrowser {
   /**
-   * The cached file list of the backup that was browsed last, if that backup has no index. Without the cache, opening
-   * each folder would read the entire backup again.
+   * Some backups must be read in full just to list their files. This caches the most recent such list, so that opening
+   * another folder is fast.
    */
   #scanned: {readonly key: string; readonly files: readonly FileEntry[]} | undefined
   #timer: NodeJS.Timeout | undefined
 
   /**
    * Lists one folder of a backup.
-   * @param wanted the folder's absolute path in the backup. Default: the topmost folder that contains more than just
-   * one subfolder.
+   * @param wanted the folder's absolute path in the backup. Default: the deepest folder that contains all backed-up
+   * files.
    */
   open(autopilot: Autopilot, service: ServiceSettings, backup: Backup, wanted: string | undefined): Async<Folder> {
     const list = (folder: string): Async<Folder> =>

@@ -17,10 +17,7 @@ import {filesInTar} from '../sources/unpack.js'
 export interface WantedPath {
   /** The path to look up in the backup. It may be relative to one of the service's folders. */
   readonly wanted: string
-  /**
-   * True if the requested path (`wanted`) is an exact absolute path in the backup. It is then never resolved relative
-   * to the service's folders.
-   */
+  /** True to look up `wanted` only as an absolute path, without also searching for it inside the service's folders. */
   readonly isExact?: boolean
 }
 

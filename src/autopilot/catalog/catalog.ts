@@ -35,14 +35,13 @@ const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
 
 /**
- * The database of known backups, the results of checking them, and reported problems. All status output is derived from
- * it. It only stores facts and makes no decisions.
- * Each config file has its own records. The catalog is a cache: it can be rebuilt by listing the destinations.
+ * Stores the known backups, their check results and their reported problems, separately for each config file. All
+ * status output is based on this data. It can be rebuilt by listing the backup destinations.
  */
 export class Catalog {
   /**
-   * The backup listings that `batchScans` has yet to write to the database, one per service and destination. `recorded`
-   * is the JSON in the database, and `text` is the JSON that will replace it.
+   * Pending database writes of `batchScans`, one per service and destination. `recorded` is the old scan result as
+   * JSON, and `text` is the new one.
    */
   readonly #repeatedScans = new Map<
     string,
@@ -95,8 +94,8 @@ export class Catalog {
   }
 
   /**
-   * Runs `work` with batched database writes. Listing a destination often gives the same result as last time, apart
-   * from timestamps. Such results are saved in one transaction at the end. Real changes are saved immediately.
+   * Runs `work`, which lists backups. To reduce database writes, listings that found no change are saved together at
+   * the end. Other listings are saved immediately.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
@@ -192,8 +191,8 @@ export class Catalog {
   }
 
   /**
-   * Records a backup in the state database. If the destination's disks are rotated, it is assigned to the most recently
-   * seen disk.
+   * Records a backup in the state database. If the user swaps between several backup disks, the record names the disk
+   * that was seen last.
    * @param more additional check results to record
    */
   save(target: Target, replica: Replica, ...more: readonly Observation[]): void {
@@ -321,8 +320,8 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 }
 
 /**
- * Returns how many old entries can be dropped from a backup's check history. Returns 0 until the backup's checksum has
- * been verified, because an old entry may be the only evidence of damage.
+ * Returns how many old check results of a backup can be deleted. They may be the only record of damage, so all are kept
+ * unless the latest read verified the backup's checksum.
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0

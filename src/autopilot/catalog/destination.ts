@@ -3,12 +3,9 @@ import type {Async, Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './records.js'
 
 /**
- * The driver interface for storing the backups of one service at one destination. Drivers only report facts, and never
- * decide whether a backup is ok or expired. State that services share, such as an open repository, is cached per
- * `Autopilot` instance.
- *
- * If the disk is not mounted or the server is unreachable, every method fails in a way that `isUnreachableFailure`
- * recognizes. Backups are never reported as missing or damaged in that case.
+ * Stores the backups of one service at one destination. Implementations only report what is stored; callers decide
+ * whether a backup is ok or expired. If the disk or server is unavailable, every method must fail as unreachable (see
+ * `isUnreachableFailure`), and must not report backups as missing or damaged.
  */
 export interface Destination {
   /** The forms of backup data that this destination can store, such as a tar stream or a local file tree. */
@@ -41,9 +38,9 @@ export interface Destination {
    */
   get(receipt: Receipt, onDamage: (damage: Damage) => void): Async<Payload>
   /**
-   * Checks that a backup can be copied from here to another destination. Fails with `not-supported` if it is not
-   * available in any of the `accepted` formats. Absent if backups can always be streamed.
-   * @param receipt the backup to copy; by default, the next one that will be stored here
+   * Before a backup is copied, checks that this destination can supply it in one of the `accepted` formats. Fails with
+   * `not-supported` otherwise. Destinations that can always stream their backups omit this method.
+   * @param receipt the backup to copy; omit it to ask about future backups
    * @param batch see `ListOptions.batch`
    */
   checkCopyable?(accepted: readonly PayloadForm[], receipt?: Receipt, batch?: object): Async<void>
@@ -92,8 +89,8 @@ export interface Cutoff {
   /** When an intruder gained access, according to the user, in ms since 1970. */
   readonly time: number
   /**
-   * The values of `--fingerprint`. Each is a hash of the snapshots that a repository had before the break-in. If it
-   * still matches, the intruder has added none.
+   * Hashes of each repository's snapshot list from before a break-in, given with `--fingerprint`. They are used to
+   * detect backdated snapshots that the intruder has added.
    */
   readonly fingerprints: readonly string[]
   /**
@@ -143,8 +140,8 @@ export interface FileQuery {
    */
   readonly isShallow?: true
   /**
-   * Called for every file if the backup has no index and must be read entirely. The caller can cache the entries to
-   * avoid another full read.
+   * Some backups must be read in full just to list their files. This callback then receives every file, so that the
+   * caller can cache the list.
    */
   readonly onScanned?: (file: FileEntry) => void
   /**
@@ -175,8 +172,8 @@ export interface Listing {
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
   /**
-   * Set if the destination deletes old backups by itself. A missing backup is then no cause for an alert. Drivers need
-   * to look this up only when a backup is missing.
+   * Set if the destination deletes old backups by itself, so that a missing backup needs no alert. May be left unset
+   * when no backup is missing.
    */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
@@ -194,7 +191,7 @@ export interface Listed {
    */
   readonly isAuthentic: boolean
   /**
-   * Set only if the backup belongs to another service or destination. Names its origin, such as `former VM 101` or
+   * Where the backup comes from, if not from the expected guest, machine or storage. Examples: `former VM 101`,
    * `storage nas`.
    */
   readonly origin?: string
@@ -207,8 +204,8 @@ export interface Listed {
   /** Known damage to this backup, found while listing the destination or by an earlier repository check. */
   readonly damage?: Damage
   /**
-   * Set if the backup needs no separate verification, because listing it has already checked all that can be checked.
-   * This is the case on a Proxmox storage.
+   * Set if the destination has already verified the backup as far as it can while listing it, as a Proxmox storage
+   * does.
    */
   readonly isVerified?: true
   /** Set if the destination refuses to delete the backup. */
@@ -223,9 +220,7 @@ export interface UploadOptions {
    * early, because it cannot add metadata later.
    */
   readonly summary?: Summary
-  /**
-   * The newest intact backup at this destination. Only this backup can be used as the base of an incremental backup.
-   */
+  /** The backup on which to base an incremental backup. It is always the newest intact one at this destination. */
   readonly parent?: Receipt
   /** A damaged copy of this backup at the destination. The upload replaces it. */
   readonly replaces?: Receipt
@@ -255,8 +250,8 @@ export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
   /**
-   * Lists the files in the new backup. Absent for guest backups, and may be absent for copies. `query` only saves
-   * memory, so the result may include files that do not match it.
+   * Lists the files in the new backup. Absent for guest backups and for some copies. Implementations may ignore
+   * `query`, so callers must filter the result themselves.
    */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
   /**

@@ -12,10 +12,7 @@ const REMINDER_MS = 7 * DAY_MS
 /** Used in place of a service name when a reported problem affects all services at a backup destination. */
 export const ALL_SERVICES = ''
 
-/**
- * Limits which backup problems a check may report or resolve. For example, a check of one destination must not resolve
- * problems at another.
- */
+/** The service and destination that a backup check covered. The check may report or resolve problems only for these. */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
@@ -60,9 +57,8 @@ export function reconcile(
 }
 
 /**
- * A warning about possible data loss protects older backups from pruning. Returns when that protection ends, in ms
- * since 1970: at least a week after the user gets a reminder. Undefined if nothing is protected, or if the protection
- * never ends.
+ * Returns until when old backups are kept because of a data loss warning, in ms since 1970. The user always gets a
+ * week's notice. Returns undefined if no backups are kept, or if they are kept indefinitely.
  */
 export function holdExpiry({holds = [], openedAt, remindedAt, severity}: Finding, now: number): number | undefined {
   if (severity === 'problem' || holds.length === 0) return undefined

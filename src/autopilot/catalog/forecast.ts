@@ -43,8 +43,8 @@ export interface KeepOptions {
 }
 
 /**
- * Predicts which backups will exist once the retention policy's limits are reached. Returns their positions in the
- * schedule: with daily backups, 7 means a week after the first backup.
+ * Predicts which backups the retention policy will keep once their number stops growing. Returns a sequence number for
+ * each: with daily backups, 0 is the first backup and 7 is the one a week later.
  */
 export function positionsAtFullRetention(
   times: readonly number[],
@@ -66,7 +66,8 @@ export function positionsAtFullRetention(
     : Math.max(...KEEP_RULES.map((rule) => ((retention[rule] ?? 0) + 1) * RULE_DAYS[rule]))
   const most = Math.min(MAX_BACKUPS, Math.max(retention.last ?? 0, Math.ceil((days * DAY_MS) / intervalMs)))
   const full = kept(most).length
-  // Use binary search to find how many more backups it takes to reach the retention policy's limits.
+  // The number of stored backups grows until the retention policy caps it. Use binary search to find how many more
+  // backup runs that takes.
   let [least, enough] = [0, most]
   while (least < enough) {
     const middle = Math.floor((least + enough) / 2)
@@ -89,7 +90,8 @@ export interface StorageNeed {
   readonly sizeBytes: number
   readonly changes: ChangeBasis
   /**
-   * The time from the first backup to the newest one with a known size, in backup intervals (days, for daily backups).
+   * When the size was last measured, in schedule intervals since the first backup. With daily backups, 7 means a week
+   * after the first one.
    */
   readonly place: SchedulePosition
   readonly archiveBytes: number
@@ -199,8 +201,7 @@ function replacedByTimes(
     const parts = since(distance).map(({sizeBytes}) =>
       sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
     )
-    // Recently modified files hold both newly added data and rewritten data. Only rewritten data counts here, so
-    // subtract the amount by which the data has grown.
+    // Estimate the overwritten data as all recently written data minus the growth in total size.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
@@ -246,8 +247,8 @@ export function storageUse(
 
 /**
  * Returns the disk space that a set of backups needs.
- * @param kept each backup's position in the schedule, oldest first. With daily backups, 7 means a week after the first
- * backup.
+ * @param kept the sequence numbers of the backups, oldest first. With daily backups, `[0, 7]` means two backups a week
+ * apart.
  */
 function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,

@@ -21,15 +21,15 @@ export interface History extends FileHistory {
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
   /**
-   * A period for which the record of backup problems is missing, for example because the state database was lost. It is
-   * filled in from the metadata of that period's backups as they are found.
+   * A period that is missing from the backup history, for example because the state database was lost. It shrinks as
+   * backups from that period are found.
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
 
 /**
- * The input for comparing a new backup with earlier ones. Pass large file lists as `FileTable`s that share one
- * `FileStore`, to avoid converting them.
+ * The input for comparing a new backup with earlier ones. For speed, large file lists should be `FileTable`s from the
+ * same `FileStore`.
  */
 export interface InspectionInput {
   readonly service: string

@@ -12,11 +12,9 @@ export type Async<T> = ResultAsync<T, Failure>
 export type Sink = (bytes: Chunks) => Promise<void>
 
 /**
- * The data of one backup, in every form in which it is available, such as a tar stream or a local file tree. The
- * receiver picks the form that suits it best. Nothing is read until a form is used.
- *
- * Reading a stored backup fails with `check-failed` only if the backup is damaged. If a read fails, the receiver must
- * discard what it has received.
+ * The ways to read one backup's data, such as a tar stream or a local file tree. The caller picks one, and nothing is
+ * read until then.
+ * If a read fails, discard the data received so far. For a stored backup, `check-failed` means that it is damaged.
  */
 export interface Payload {
   readonly tree?: FileTree
@@ -46,11 +44,9 @@ export interface FileTree {
 }
 
 /**
- * Reads files to back up that are not directly accessible, such as those on another host. Callers list all files first,
- * and then read only the changed ones.
- *
- * Both methods fail with `not-supported` if a required program is missing or prints invalid output, or if `onFile`
- * throws. The caller can then fall back to a tar stream.
+ * Lists and reads the files to back up, for example on a remote host. Listing them first lets the caller download only
+ * the changed ones. Both methods fail with `not-supported` if a required program is missing or prints invalid output,
+ * or if `onFile` throws. The caller can then use tar instead.
  */
 export interface FileSet {
   /**
@@ -136,8 +132,8 @@ export interface Snapshot {
      */
     extract(folder: string, paths?: readonly string[]): Async<void>
     /**
-     * Reads and verifies a file or directory from the snapshot. Calls `onFile` for each entry, directories before their
-     * contents. `onFile` gets a `take` function to read the file's data, or undefined if the data is not available.
+     * Reads and verifies a file or directory from the snapshot. Calls `onFile` for each entry, parents first. The
+     * callback's `take` argument reads the entry's data, and is undefined if no data is available.
      */
     read(path: string, onFile: (entry: SnapshotEntry, take: Take | undefined) => Promise<void>): Async<void>
   }
@@ -145,8 +141,8 @@ export interface Snapshot {
 
 export interface SnapshotEntry extends TarEntry {
   /**
-   * An ID shared by all hard links to a file. Absent if it has none. With old restic versions the ID is based on
-   * timestamps, so unrelated files can match too.
+   * An ID shared by all hard links to the same file. Absent for a file without hard links. With old restic versions,
+   * unrelated files can get the same ID if their timestamps match.
    */
   readonly inode?: string | undefined
   /** Set if the file name is not valid UTF-8 and its raw bytes are not available. */

@@ -7,8 +7,8 @@ const MONTH_DAYS = 30
 /** By default, all stored data is read again within this number of days. */
 const DEFAULT_CYCLE_DAYS = 28
 /**
- * After downtime, verification catches up on at most this many missed days. Otherwise, a disk that was offline for a
- * year would get a year's worth of reading at once.
+ * Some backup data is verified every day, and verification catches up after missed days. This limits the backlog, for
+ * example after a disk was offline for a year.
  */
 export const MAX_CATCH_UP_DAYS = 28
 

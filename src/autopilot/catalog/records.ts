@@ -78,8 +78,8 @@ export interface Damage {
    */
   readonly isUncertain?: true
   /**
-   * Set if wrong data was written to the backup in the first place. The destination's checksums cannot detect this,
-   * because they were computed from that data. Later incremental backups reuse the wrong data.
+   * Set if the data was already wrong when it was stored, so the destination's checksums still match. Later incremental
+   * backups can inherit this damage.
    */
   readonly isStoredWrong?: true
 }
@@ -108,7 +108,7 @@ export type Observation = {readonly at: number} & (
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
   /** The backup did not appear in the destination's listing. */
   | {readonly kind: 'missing'}
-  /** Marks the last time that the backups at the destination were listed successfully. */
+  /** The latest successful listing of the destination's backups. */
   | {readonly kind: 'scanned'}
   /**
    * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
@@ -201,10 +201,7 @@ export interface Finding extends FindingDraft {
   readonly destination?: string
   /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
-  /**
-   * A problem protects older backups from pruning for a limited time. This is when the user was warned that the
-   * protection is about to end.
-   */
+  /** When the user was reminded that the old backups kept because of this problem will soon be pruned. */
   readonly remindedAt?: number
   /**
    * When the user acknowledged the problem. After that, the problem no longer protects any backups from deletion. Its

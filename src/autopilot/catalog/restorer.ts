@@ -24,8 +24,8 @@ export interface Restorer {
    */
   readonly sandbox?: Sandbox
   /**
-   * True if the guest exists on its hypervisor. A libvirt VM must also still have the disk files that are in `backup`.
-   * Proxmox guests and file services do not have this method.
+   * True if the guest still exists on its hypervisor. For libvirt, its backed-up disk files must exist too. Implemented
+   * only for non-Proxmox guests.
    */
   guestExists?(backup: Backup): Async<boolean>
 }
@@ -143,8 +143,8 @@ export interface OriginalState {
 /** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
   /**
-   * The guest's state before it was overwritten, such as whether it was running. An interrupted restore may leave the
-   * guest stopped, so the next restore takes over this value.
+   * The guest's state before the first restore attempt, such as whether it was running. A retry needs the saved value,
+   * because the first attempt may have stopped the guest.
    */
   readonly before?: OriginalState
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
@@ -199,13 +199,13 @@ export interface RestoreFailure extends ReadFailure {
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
   /**
-   * An ID of the cluster or host on which restore tests run. The search for leftover test guests uses it to visit each
-   * cluster or host only once.
+   * Identifies the cluster or host that runs the test guests. Many services can share it, so cleanup uses this ID to
+   * avoid searching it twice.
    */
   readonly scope: string
   /**
-   * The form in which the hypervisor can read a backup directly, such as a volume on a Proxmox storage. Routine restore
-   * tests skip destinations from which the backup would have to be uploaded first.
+   * The kind of backup data that the hypervisor can restore without an upload, such as a volume on a Proxmox storage.
+   * Routine restore tests use only destinations that provide it.
    */
   readonly form: PayloadForm
   /** Lists the temporary guests left over from the selected restore test runs. */
@@ -229,11 +229,10 @@ export interface OriginalGuestFacts {
   /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
   readonly silent?: string
   /**
-   * Before a restore test, a shell command is tried in the original guest. If it did not run, this says why:
-   * - `refused`: the guest agent answers, but does not run a shell.
-   * - `untried`: the Proxmox user may not use the guest agent.
-   * - `unknown`: the guest could not be queried. If the test guest does not respond either, the backup may still be
-   * good.
+   * Why a trial shell command could not run in the original guest before the restore test.
+   * - `refused`: the guest agent responds, but does not run a shell.
+   * - `untried`: the Proxmox user lacks permission to use the guest agent.
+   * - `unknown`: the guest could not be queried.
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
   /**

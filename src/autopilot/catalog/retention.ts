@@ -40,8 +40,8 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 }
 
 /**
- * A `Hold` protects the backups of one run from deletion. Returns those backups at one destination. If they are missing
- * or unusable there, adds the newest usable backup from before that run.
+ * Returns the backups at one destination that a `Hold` protects from pruning. Normally, these are the backups from the
+ * run `hold.run`. If none of them is usable, the last usable backup before that run is protected too.
  */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)

@@ -7,8 +7,7 @@ type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 /** Time that a scheduled backup may take before it counts as missed. */
 export const GRACE_SECONDS = 6 * 3600
 /**
- * The time spans, in hours, that are searched to find when a schedule was last due. Short spans are tried first,
- * because evaluating a schedule is slow.
+ * How many hours to look back for a schedule's last due time. Searching is slow, so the shortest period is tried first.
  */
 const SEARCH_HOURS = [2, 2 * 24, 8 * 24, 40 * 24, 400 * 24]
 /** Caches when each schedule was last due, because many services share the same schedule. */
@@ -36,8 +35,8 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A copy keeps the date of its original: a 03:00 backup copied at 20:00 is already 17 hours old. Add this delay to
-  // the copy's maximum age.
+  // A copy's age counts from the original backup: a 03:00 backup copied at 20:00 is already 17 hours old. Raise the age
+  // limit by that delay.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)

@@ -9,9 +9,9 @@ export const UNSIGNED = 'is not signed by this machine, so it may have been modi
 export interface Backup extends Receipt {
   readonly service: string
   /**
-   * The state of a backup.
-   * - `unverified`: its data has not been checked yet, or an old homelab version marked it as incomplete.
-   * - `unknown`: there is no proof that the autopilot made it.
+   * Whether the backup can be trusted.
+   * - `unverified`: it has not passed an integrity check.
+   * - `unknown`: someone other than the autopilot may have made it.
    */
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
@@ -23,13 +23,14 @@ export interface Backup extends Receipt {
   /** Set if the backup's state is `unknown` specifically because it has no valid signature. */
   readonly isUnsigned?: true
   /**
-   * Set if the backup is both `damaged` and `unknown` (nothing proves that the autopilot made it). The `state` field
-   * then shows only `damaged`.
+   * Set for a damaged backup that also cannot be proven to come from the autopilot. The `state` field can show only one
+   * of the two problems.
    */
   readonly isAlsoUnknown?: true
   /**
-   * Why the backup is protected from pruning. Each entry is the ID of a reported problem, or `baseline` if newer
-   * backups are compared with this one to detect gradual data loss.
+   * The reasons why this backup must not be pruned. Each is one of:
+   * - the ID of a reported problem, such as lost files
+   * - `baseline`: the backup is a reference for detecting gradual data loss
    */
   readonly heldBy?: readonly string[]
 }
@@ -104,16 +105,16 @@ export function isTrusted(backup: Backup): boolean {
 }
 
 /**
- * True if there is no proof that the autopilot made this backup, so it could be forged. A backup in the state `damaged`
- * can be unauthenticated too. Otherwise, an attacker could hide a forgery by damaging it.
+ * True if there is no proof that the autopilot made this backup, so it could be forged. This is independent of whether
+ * the backup is damaged.
  */
 export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true
 }
 
 /**
- * True if `backup` is newer than `other`. One run can back up a guest to several storages in turn, and those backups
- * count as equally old.
+ * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if their timestamps
+ * differ.
  */
 export function isNewer(backup: Receipt, other: Receipt): boolean {
   return backup.run !== other.run && backup.time > other.time

@@ -136,8 +136,8 @@ export interface Unrestorable {
   /** Why the autopilot has no root access. */
   readonly reason: string
   /**
-   * Set if the risk is small: SSH as root is unconfirmed but may work, and at worst the container is restored without
-   * its `lxc.*` options.
+   * Set if this deserves only a notice: root SSH might still work, and without it the restored container loses only its
+   * `lxc.*` options.
    */
   readonly isMinor?: true
 }

@@ -58,10 +58,7 @@ export interface ServiceStatus {
   readonly checkedAt?: string
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
-  /**
-   * Why the backup's state is unknown. This reason normally goes in `problem`, and appears here only if that field
-   * holds something more urgent.
-   */
+  /** Why the backup's state is unknown. Set only if `problem` already holds a more urgent message. */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
 }
@@ -297,8 +294,8 @@ function concernsService(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // For a permission problem, `subject` lists the affected guests. If it is empty, the problem is cluster-wide and
-  // affects every service.
+  // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
+  // are affected.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.

@@ -4,10 +4,7 @@ import {isLost, type Location} from '../settings/location.js'
 /** Predicts whether a service or one of its backups would survive the loss of a machine or site. */
 export interface Survivor {
   readonly service: string
-  /**
-   * The outcome of a disaster scenario. `ok` means that the service itself or a recently confirmed backup survives.
-   * `unknown` means that something could not be checked.
-   */
+  /** `ok` if the service or one of its backups would survive the disaster. `unknown` if that cannot be confirmed. */
   readonly state: 'ok' | 'problem' | 'unknown'
   /**
    * Whether the live service would survive a disaster scenario, such as the loss of a node. False if any part of it
@@ -42,8 +39,10 @@ export interface Placement {
   readonly service: string
   readonly location: Location
   /**
-   * Whether the service still exists, and whether its location is fully known. `uncertain` means that it might depend
-   * on more machines or storages than `location` lists.
+   * How much is known about where the service runs.
+   * - `known`: `location` is complete.
+   * - `uncertain`: `location` may lack some machines or storages.
+   * - `deleted`: the service no longer exists.
    */
   readonly presence: 'deleted' | 'known' | 'uncertain'
   readonly replicas: readonly LocatedReplica[]
@@ -90,8 +89,8 @@ export function singlePointOfLoss(service: Location, backups: readonly Location[
 }
 
 /**
- * Merges the locations that a service depends on, such as its host and its NAS. A disaster that destroys any of them
- * counts as destroying the merged location.
+ * Returns the location of a service that needs several machines, such as its host and a NAS. Losing any one of them
+ * means losing the service.
  */
 export function lostWithAny(locations: readonly Location[]): Location {
   return {

@@ -103,8 +103,8 @@ export function assess({observations, receipt}: Replica): Assessment {
 }
 
 /**
- * Returns the newest intact backup that can serve as the parent of an incremental backup. If a backup was found to have
- * wrong contents, other backups might share the bad data, so only those made after that discovery qualify.
+ * Returns the newest intact backup to base an incremental backup on. Incremental backups share data, so once wrong
+ * contents are found in one, all backups made up to then are ruled out.
  */
 export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))

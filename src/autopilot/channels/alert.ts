@@ -74,21 +74,20 @@ export function stateAlert(body: string): ProblemAlert {
 const COMMAND = /\bhomelab [a-z]/
 
 interface SplitAdvice {
-  /** The sentences that only explain the problem or its fix, without suggesting a `homelab` command. */
+  /** The sentences of an error hint that contain no `homelab` command. */
   readonly explanations: string[]
   readonly hasCommand: boolean
   /**
-   * The command that the alert suggests. This is the first `homelab` command in the advice, provided that it is on the
-   * caller's `trusted` list.
+   * The command to suggest in the alert: the first `homelab` command in the advice text. Absent if that command is not
+   * trusted (see `splitAdvice`).
    */
   readonly step?: NextStep
 }
 
 /**
- * Splits advice that was written for the terminal into the text of an alert and one suggested command. Advice can
- * contain file names and error output, in which an attacker could plant a command. So an alert only suggests commands
- * that the caller lists.
- * @param trusted command lines that were built without any text from a server, guest or backup
+ * Splits an error hint into explanatory text and a suggested command, for use in an alert. Hints can quote file names,
+ * in which an attacker could hide a command. So the command is dropped unless it is in `trusted`.
+ * @param trusted commands that contain no text from a server, guest or backup
  */
 export function splitAdvice(advice: string, trusted: readonly string[]): SplitAdvice {
   const sentences = advice.split(/\n|(?<=\.) (?=[A-Z])/).flatMap((sentence) => sentence.trim() || [])

@@ -54,8 +54,8 @@ const STABLE_FRACTION = 1 / 4
  */
 const REMINDER_COOLDOWNS = 4
 /**
- * A problem can be resolved before its alert is delivered. The user is still told about it if it began less than this
- * many ms ago.
+ * A problem may end before its alert could be sent. It is then reported afterwards, unless it began more than this many
+ * ms ago.
  */
 const LATE_REPORT_MS = 3 * DAY_MS
 /** A backup that keeps failing for the same reason is reported again after this time. */
@@ -135,7 +135,8 @@ export function dueMessage(
     return cooldownMs > 0 && now - sent.sentAt >= pause ? compose('lasts', [duration, ...texts], since()) : undefined
   }
 
-  // Failing backups repeat their alert only weekly, because a separate alert fires when the last good backup becomes too old.
+  // If a backup keeps failing for the same reason, one alert per week is enough. The user also gets a separate alert
+  // when the backup is overdue.
   const repeatMs = topic === 'backup' ? Math.max(cooldownMs, REPEAT_MS) : cooldownMs
   const known = new Set(problems.flatMap((turn) => (turn.at <= sent.at ? reasonOf(turn) : [])))
   const isNew = (turn: SubjectChange): boolean =>

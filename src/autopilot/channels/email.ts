@@ -51,9 +51,8 @@ export const email = channelKind({
     const content = await mail.build()
     let isTransmitted = false
     /**
-     * Yields the email body, and records that the email might be delivered from now on. Nodemailer calls for the body
-     * only after the SMTP server has accepted the sender and recipients, so an earlier failure means that nothing was
-     * sent.
+     * Yields the email body, and notes that sending has begun. If an error occurs before Nodemailer reads the body, the
+     * email was certainly not delivered.
      */
     function* readBody(): Generator<Buffer> {
       isTransmitted = true

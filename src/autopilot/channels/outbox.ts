@@ -169,9 +169,8 @@ export class Outbox {
   }
 
   /**
-   * True if a problem's alert is postponed, because the channel already gets an alert about the outage that caused the
-   * problem. The alert is sent anyway `CATCH_UP_MS` after the outage ends, or once it has waited for
-   * `MAX_OUTAGE_WAIT_MS`.
+   * True if an alert should wait because it is a side effect of an outage, such as a backup that failed while its node
+   * was down. It waits until `CATCH_UP_MS` after the outage ends, but no longer than `MAX_OUTAGE_WAIT_MS`.
    */
   private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
@@ -253,8 +252,8 @@ export class Outbox {
   }
 
   /**
-   * Handles a resolved problem. If the service was muted until its recovery, unmutes it. If the user never got the
-   * problem's alert because it was muted or postponed, drops the recovery notification too.
+   * Handles a resolved problem, and ends any "mute until recovered" setting. If the original alert was suppressed, the
+   * "resolved" notification is suppressed too.
    */
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot
@@ -304,8 +303,8 @@ const nameOf = ({name}: Channel): string => `channel ${name}`
 const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
 /**
- * Returns the timestamp for a new alert event. This is the current time, increased if necessary so that it follows the
- * previous event. A previous event that is dated in the future is ignored.
+ * Returns the current time, but at least 1 ms after the previous alert event, so that events stay in order. If the
+ * clock has jumped far back, just returns the current time.
  */
 function nextAfter(last: SubjectChange | undefined, now: number): number {
   return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)

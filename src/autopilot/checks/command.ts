@@ -54,8 +54,8 @@ export const command: CheckKind = {
         const output = text.trim()
         return (outputs?.includes(output) ?? true) ? undefined : `${args.at(-1)} is ${output || 'unknown'}`
       },
-      // If the user's own check command exits with an error, the service is down, even if the error mentions
-      // permissions.
+      // A permission error normally means "cannot be checked". But for a command that the user wrote, any nonzero exit
+      // code means that the service is down.
       (failed) => (outputs === undefined && failed.kind === 'task-failed' ? failed.message : problemOf(failed)),
     )
   },

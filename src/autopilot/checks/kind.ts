@@ -76,8 +76,8 @@ export interface CheckKind {
    */
   hostOf?(check: HealthCheck): string
   /**
-   * Some health checks ask another server about the service, such as a DNS server or a hypervisor. Returns that server.
-   * Every network check must implement this method or `hostOf`.
+   * Returns the server that the health check asks about the service, such as a DNS server or a hypervisor. Checks that
+   * connect to the service directly must implement `hostOf` instead.
    */
   serverOf?(check: HealthCheck): string
   /**

@@ -20,8 +20,8 @@ export class PushReports {
   }
 
   /**
-   * Returns the last check-in that a user's script sent for a service. If there is none, or it is dated in the future,
-   * a check-in is recorded now to start the timeout.
+   * Returns the last check-in of a service's `push` health check. If no valid check-in exists yet, records one now, so
+   * that the timeout starts counting.
    */
   last(service: string): Report {
     const {state, timing} = this.autopilot

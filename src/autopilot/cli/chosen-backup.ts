@@ -76,9 +76,9 @@ export async function chosenBackup(context: BackupCommand): Promise<Backup> {
 }
 
 /**
- * Chooses the backup to restore. By default this is the newest one, but it may already lack the data that the user
- * wants. So if an older backup was kept because of suspected data loss, that one is offered too.
- * @param mayAsk false to use the newest backup with a warning, even on a terminal
+ * Chooses the backup to restore, by default the newest. If data loss was detected, also offers the user a backup from
+ * before the loss.
+ * @param mayAsk false to print a warning and use the newest backup instead of asking
  */
 export async function backupToRestore(context: RestoreCommand, mayAsk: boolean): Promise<Backup> {
   const {autopilot, command, flags, service} = context

@@ -87,11 +87,11 @@ export async function currentContext(
 export interface ClusterMismatch {
   /** The config file's cluster, as named in messages, e.g. `context "lab"`. */
   readonly configured: string
-  /** Display name of the cluster that the user probably expects, as opposed to the one in the config file. */
+  /** Display name of the cluster that the user probably meant to use. */
   readonly other: string
   /**
-   * The saved connection to the user's real cluster, to suggest as `--context`. Set only if both the config file and
-   * the current context point to the simulator.
+   * The name of a saved connection to a real cluster, to suggest as `--context`. Set only if the user is still working
+   * with the simulator.
    */
   readonly context?: string
 }

@@ -98,9 +98,7 @@ const {env: _, ...context} = globalFlags.context
 
 type Values = Record<string, unknown>
 
-/**
- * Thrown to end a command on this machine, because the command has already run in the autopilot's container instead.
- */
+/** Thrown after a command was forwarded to the autopilot's container, so that it does not also run locally. */
 class Forwarded extends Error {
   constructor(readonly exitCode: number) {
     super('forwarded')
@@ -115,8 +113,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * The warning to show if the state database fails. If set, the command then continues with an in-memory database,
-   * because making a backup or restore matters more than recording it.
+   * Set this to let a command continue with an in-memory database if the state database fails. The text is shown as a
+   * warning. Used for backups and restores, which must work even if they cannot be recorded.
    */
   protected readonly memoryFallbackNote: string | undefined = undefined
   /** True for long background work, which runs at low process priority. */
@@ -154,8 +152,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * Parses the command line. If the autopilot is deployed to a container, also forwards the command there. Every
-   * command parses first, so none can touch the local state by mistake.
+   * Parses the command line, and forwards the command to the autopilot's container if there is one. Forwarding this
+   * early keeps commands from using this machine's state by mistake.
    */
   protected override async parse<F extends Values, B extends Values, A extends Values>(
     options?: Interfaces.Input<F, B, A>,
@@ -205,8 +203,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * Repeats the user's `--file` and `--local` flags in the commands that a hint suggests. Until the config file is
-   * loaded, the flags may still be unparsed, so the hint is returned unchanged.
+   * Adds the user's `--file` and `--local` flags to the commands that a hint suggests. Does nothing before the config
+   * file is loaded, when the flags may not be parsed yet.
    */
   #withFile(text: string): string {
     if (this.#alone === undefined) return text
@@ -306,8 +304,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
-    // Remember the latest cluster connection, because it may turn out to lead to the simulator. That is not always
-    // known in advance, for example if the simulator is behind a forwarded port.
+    // Keep the latest cluster connection, to check later whether the cluster is simulated. A simulator behind a
+    // forwarded port is only recognized after connecting.
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
@@ -371,8 +369,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * True if this config file runs against the simulator instead of real hosts. For a file that uses no Proxmox cluster,
-   * that requires an explicit `--context`.
+   * True if this config file runs against the cluster simulator. A config file without a Proxmox cluster is simulated
+   * only if `--context` selects the simulator.
    */
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
@@ -389,8 +387,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
     if (file === settings.file) return autopilot
-    // Never switch to a project's `homelab-autopilot.yaml` automatically, because someone may have edited it since the
-    // run started. The user must choose it with `--file`.
+    // The run was started with a different config file. If that is a project's `homelab-autopilot.yaml`, someone may
+    // have edited it since, so the user must confirm it with `--file`.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
         failure('refused', `run ${run} was started with the config file ${file}, not with ${settings.file}`, {
@@ -452,8 +450,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.settingsWithGuests()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // Users can select a service by its own name or by its guest's name, so one name can match two services. Prefer
-      // the service that has only this name, because it cannot be selected any other way.
+      // The name `web` could mean the service `web`, or another service whose guest was renamed to `web`. Prefer the
+      // former, unless the user can also select it by a different name.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
@@ -523,8 +521,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
-    // Omit the run ID from the `resume` hint if this run has already ended. The interruption then hit the follow-up
-    // run, which copies the backups and has a different ID.
+    // A backup run is followed by a separate run that copies the backups. If the backup run has ended, it was the copy
+    // run that was interrupted, so suggest `resume` without a run ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     const resumeCommand = isOver ? 'homelab autopilot resume' : `homelab autopilot resume ${run}`
     if (isStopped && !autopilot.state.isTemporary) this.note(`to continue: ${resumeCommand}${this.fileWords}`)
@@ -586,8 +584,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    * cluster.
    */
   async #connect(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
-    // On the first call, reuse the cluster connection that fetched the guest list. Later calls reconnect, because the
-    // cluster may have changed in the meantime.
+    // If this command has already connected to list the guests, reuse that connection once. Later calls reconnect to
+    // get the cluster's current state.
     const connected = this.#connected
     this.#connected = undefined
     return connected ?? this.#newConnection(settings)

@@ -19,9 +19,8 @@ export function findingLines({id, message, nextSteps, severity}: FindingStatus, 
 }
 
 /**
- * Returns the output lines for the unresolved backup problems of these services. A problem that affects several
- * services is listed once.
- * @param shown messages that are already on the screen; those problems get only a heading and the suggested commands
+ * Formats the unresolved backup problems of these services. A problem that affects several services is listed once.
+ * @param shown problem messages that were already printed, and are not repeated
  */
 export function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))

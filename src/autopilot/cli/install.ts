@@ -113,8 +113,8 @@ export async function startUnit(
 }
 
 /**
- * Returns the command that lets a phone open the dashboard and the links in alerts.
- * @param fileWords the flag `--file FILE`, or an empty text
+ * Returns a hint on how to make the dashboard reachable from a phone.
+ * @param fileWords the flag `--file FILE`, or an empty string
  */
 export function phoneAccessText(environment: AppEnvironment, fileWords: string): string {
   const step = fs.existsSync(unitFor([], environment).file)

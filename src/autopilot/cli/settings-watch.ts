@@ -101,10 +101,7 @@ export class SettingsWatch {
     return this.reader.load(guests.unwrapOr([]))
   }
 
-  /**
-   * Returns two checksums of the config files: one for the version on disk, and one for the version that is approved
-   * for the daemon.
-   */
+  /** Returns two checksums of the config files: as they are on disk now, and as the user last approved them. */
   private versions(): [saved: string, approved: string] {
     const saved = this.digestNow().unwrapOr('')
     return [saved, approvedDigest(this.autopilot.settings.file, this.environment) ?? saved]

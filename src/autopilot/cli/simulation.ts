@@ -13,10 +13,10 @@ import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 
 /**
- * True if the cluster is a simulator, in which case SSH and health checks must be simulated too. Does not log in, so it
- * works while the cluster is down.
- * @param context the saved cluster connection; undefined if there is none, as after `simulator stop`
- * @param file the config file for which to remember the answer, in case the simulator is stopped later
+ * True if the cluster is a simulator. Works without logging in.
+ * @param context the saved cluster connection, if any
+ * @param file path of the config file. If given, the result is saved for that file, and reused once the simulator has
+ * been stopped.
  */
 export async function isSimulated(
   context: ContextSettings | undefined,

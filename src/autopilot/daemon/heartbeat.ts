@@ -22,8 +22,8 @@ export class Heartbeat {
   }
 
   /**
-   * Records that a batch of health checks has finished. After the last batch of a round, sends the heartbeat to the
-   * external monitor.
+   * Records that one batch of health checks has finished. Once all batches have, pings the heartbeat URL to show that
+   * the daemon is alive.
    */
   async after(batch: number): Promise<void> {
     this.#left.delete(batch)

@@ -247,8 +247,8 @@ export class DaemonRuns {
    */
   unfinished(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // At daemon startup, resume unfinished jobs even if new jobs are blocked. This is needed because `autopilot deploy`
-    // restarts the daemon while it is still blocking new jobs.
+    // `autopilot deploy` pauses jobs and then restarts the daemon. Ignore the pause at startup, so that interrupted
+    // jobs are still resumed.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
@@ -348,10 +348,9 @@ function summary(results: RunResult<object>['results']): string {
 }
 
 /**
- * True if a run has unfinished steps and should be resumed, for example after a crash. False if the user stopped the
- * run.
- * @param isRestore true for an in-place restore, which is also resumed if a step's outcome is unknown. The service
- * might be only half restored.
+ * True if a run should be resumed: it has unfinished steps, and the user did not stop it.
+ * @param isRestore if true, a step with an unknown outcome counts as unfinished, because the service may be half
+ * restored
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
   const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')

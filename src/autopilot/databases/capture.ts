@@ -130,8 +130,8 @@ function captureWithEngineTools(
 }
 
 /**
- * Backs up a database's files instead of a dump, because logging in to its server failed. The server may just be
- * stopped, which makes the files safe to copy. Reports a problem only if their path is unknown.
+ * Falls back to backing up a database's files when its server cannot be reached for a dump. If the location of the
+ * files is unknown, reports the failed dump as a problem.
  */
 function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}

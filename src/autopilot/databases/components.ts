@@ -11,10 +11,9 @@ import type {Outcome} from './outcome.js'
 const MAX_SQLITE_COMPONENTS = 20
 
 /**
- * Returns an entry for each database, for the list of what a backup contains. A database server gets its own entry, so
- * that its loss is noticed even if its directory still exists.
- * @param isRequired true for an SQLite database that the user has configured. An auto-detected one may disappear, like
- * any ordinary file.
+ * Describes each database as a separate component of the backup, so that a lost database is noticed even if its
+ * directory still exists.
+ * @param isRequired tells whether the SQLite database at a path must be reported if it disappears
  */
 export function databaseComponents(
   outcomes: readonly Outcome[],

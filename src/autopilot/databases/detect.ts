@@ -20,10 +20,9 @@ const engineCases = ENGINES.map(
 const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
 
 /**
- * Shell script that searches folders for databases, and prints the engine and path of each. It opens only files that
- * could be SQLite databases: their size is a multiple of 512 bytes, or they have an extension such as `.db`. Line
- * breaks in names are replaced with \001, so that line-based tools work.
- * $0: a file name that always counts as an SQLite database, other arguments: start of a find command
+ * Shell script that searches folders for databases, and prints the engine and path of each. To save time, it looks for
+ * an SQLite header only in files with a plausible size or extension.
+ * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
  */
 const DETECT = String.raw`export LC_ALL=C
 [ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
@@ -50,8 +49,8 @@ export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined
   readonly declared?: readonly DeclaredDatabase[] | undefined
   /**
-   * Files with this name always count as SQLite databases, even if they are encrypted and so have no SQLite header.
-   * Exclude patterns do not apply to them.
+   * A file name that is always treated as an SQLite database, even if it matches an exclude pattern. This finds
+   * encrypted databases, which have no SQLite header.
    */
   readonly sqliteName?: string | undefined
   /**

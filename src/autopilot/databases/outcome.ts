@@ -24,9 +24,7 @@ export interface Problem {
 export interface Outcome {
   readonly database: Database
   readonly method: CaptureMethod
-  /**
-   * The paths of the database's copied files in the staging folder. The backup stores these instead of the live files.
-   */
+  /** The paths of temporary copies of the database's files. The backup stores these instead of the live files. */
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts

@@ -58,8 +58,8 @@ export interface DatabaseTargets {
 }
 
 /**
- * Checks that a backup's database dumps can be loaded on a host, and changes nothing. Returns a function that loads
- * them into empty or new data directories. Loading fails with `check-failed` if a dump is damaged.
+ * Checks that a host can load a backup's database dumps, without changing anything. Returns a function that loads the
+ * dumps, and fails with `check-failed` if one is damaged. The data directories must be empty or absent by then.
  */
 export function prepareDatabases(
   metadata: Metadata,

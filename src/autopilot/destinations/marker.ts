@@ -37,10 +37,9 @@ export interface MarkedFolder {
 type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
 
 /**
- * Checks that a backup folder is on the right disk: one used before, or approved with `backup adopt`. Fails with
- * `refused` (reason `folder-away`) if it is not, and with `unreachable` if the folder does not respond.
- * `isUnreachableFailure` matches both.
- * @param create on first use, create the folder and the file that identifies its disk; ignored in a read-only run
+ * Checks that the expected disk is mounted at a backup folder. Fails with `refused` (reason `folder-away`) if the disk
+ * is missing or unknown, and with `unreachable` if it does not respond.
+ * @param create true to create the folder and its disk ID file on first use; ignored in a read-only run
  */
 export function openMarkedFolder(
   root: string,

@@ -40,10 +40,9 @@ export interface ReadOptions {
 }
 
 /**
- * An open folder that others may be able to write to, such as a share on a NAS. All file access at a destination goes through this
- * class. It never follows a link below the root, opens only regular files, and writes only to files that it created.
- *
- * Every `name` is a single path segment. The methods throw filesystem errors and `UnexpectedEntry`.
+ * Safe file access to a backup folder that others can write to, such as a NAS share. It never follows symbolic links
+ * inside the folder, opens only regular files, and writes only to files that it created.
+ * File names must not contain slashes. Methods throw filesystem errors and `UnexpectedEntry`.
  */
 export class SharedFolder {
   /**
@@ -324,8 +323,8 @@ async function dropCache(file: FileHandle): Promise<void> {
   // Ignore errors, because read-only filesystems may reject the flush.
   await file.sync().catch(() => {})
   await new Promise((resolve) => {
-    // The environment of this process may contain secrets.
-    // eslint-disable-next-line no-restricted-globals -- only to find dd, as a spawn without an environment would
+    // Pass only PATH, because other environment variables may contain secrets.
+    // eslint-disable-next-line no-restricted-globals -- PATH is needed to find dd
     const env = {PATH: process.env['PATH']}
     const dd = spawn('dd', ['iflag=nocache', 'count=0'], {env, stdio: [file.fd, 'ignore', 'ignore']})
     dd.once('error', resolve).once('close', resolve)

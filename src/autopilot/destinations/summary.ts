@@ -56,8 +56,8 @@ const summarySchema = z.object({
  */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // Parse the backup's recorded problems one by one, because a newer homelab version may have added unknown kinds.
-  // Dropping the whole list would be unsafe: its entries name older backups that must not be deleted.
+  // A newer homelab version may have recorded kinds of problems that this version cannot parse. Skip only those
+  // entries, because the others may protect older backups from pruning.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

@@ -50,8 +50,8 @@ export class GuestSizes extends Service {
     const archiveBytes = last ?? sizeBytes * ASSUMED_RATIO
     const distance = places.at(-1) ?? 0
     const growth = distance === 0 ? 0 : (archiveBytes - (first ?? archiveBytes)) / distance
-    // Work out how many schedule intervals have passed since the autopilot first backed up the guest. Backups made by
-    // other tools are not counted.
+    // Count the backup intervals (days, for a daily schedule) between the autopilot's first and latest backup of this
+    // guest.
     const place = Math.max(0, schedulePositions(times, intervalMs).at(-1) ?? 0)
     return ok({
       node: guest.value.node,

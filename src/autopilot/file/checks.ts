@@ -240,8 +240,8 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
         : [{path: [...at, name], message: 'is missing', remedy: `add ${name}, or ${name}_command`}]
     }
 
-    // Older config files define channels as `type: webhook` plus a `format`. The webhook schema does not know which
-    // settings each format requires, so check them here.
+    // Older config files select a channel's type with `type: webhook` plus `format`. Schema validation misses the
+    // required settings of such a channel, so check them here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
       : [{path: [...at, name], message: 'is missing', remedy: `add the ${name} setting to the notification channel`}]
@@ -293,8 +293,8 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
         },
       ]
     }),
-    // Skip a plugin's `options`. The plugin defines what these keys mean, so the rule that a secret has only one source
-    // does not apply to them.
+    // Do not check a plugin's `options` for secrets that are set twice, because only the plugin knows what those keys
+    // mean.
     ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),
   ]
 }

@@ -9,10 +9,7 @@ interface Item {
 }
 
 interface Services {
-  /**
-   * The text of the config file. A YAML list of services in the form `[a, b]` has been rewritten as one `- item` per
-   * service.
-   */
+  /** The text of the config file, with the service list converted to YAML block style (one `- item` per service). */
   readonly text: string
   readonly items: readonly Item[]
   /** The offset in the config file's text just after the `services` key. Absent if there is no such key. */

@@ -41,7 +41,7 @@ export interface AutopilotOptions {
   readonly signal: AbortSignal
   /** Text to validate instead of the contents of the config file. */
   readonly text?: string
-  /** Replacement contents for files in `services.d`, by path. They are validated instead of the files on disk. */
+  /** Unsaved text for the config files in `services.d`, by path. It is validated instead of the contents on disk. */
   readonly serviceTexts?: ReadonlyMap<string, string>
   /** The cluster's guests, which are needed if the config file has `guests: all`. Absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
@@ -85,10 +85,9 @@ export function existingText(file: string): string | undefined {
 }
 
 /**
- * Loads the config file and the files in `services.d` next to it. If the user has approved them with `homelab config
- * trust`, loads the approved copy and ignores later edits. Fails if that copy cannot be found.
- * Fails with `not-found` if there is no config file to use, and with `config-invalid`, listing all problems, if a file
- * is unreadable or invalid.
+ * Loads the config file and the `services.d` folder next to it. If `homelab config trust` has saved an approved copy,
+ * loads that copy instead, and fails if it is gone.
+ * Fails with `not-found` if there is no config file, and with `config-invalid` if a file is unreadable or invalid.
  */
 export function loadAutopilot(
   environment: AppEnvironment,

@@ -14,9 +14,10 @@ import {existingText} from './load.js'
 import {holdsPlainSecret} from './settings-of.js'
 
 /**
- * Changes a config file or its `services.d` folder under a lock. If the user had approved the files, the changed
- * version is approved too, because the user asked for the change. Fails with `locked` if another command keeps the
- * lock, and with `config-invalid` if the files cannot be written. Passes on any failure of `change`.
+ * Runs `change` to edit a config file or its `services.d` folder under a lock. Files that were approved with `homelab
+ * config trust` stay approved.
+ * Fails with `locked` if another command holds the lock, with `config-invalid` if writing fails, or with the failure of
+ * `change`.
  */
 export function changeConfig<T>(
   file: string,

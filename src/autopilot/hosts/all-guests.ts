@@ -21,8 +21,8 @@ export class AllGuests {
   /**
    * Returns the cluster's guests. If the cluster is unreachable, returns the last known list, or fails if that is
    * empty.
-   * @param isQuick skip the request for the UUID or MAC addresses of guests that have no backups yet. Never set this
-   * before a backup, because these IDs are needed to recognize the guest after a rename.
+   * @param isQuick saves time by not reading every guest's UUID or MAC addresses. Never set it before a backup, because
+   * these IDs link a renamed guest to its backups.
    */
   async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
@@ -78,7 +78,7 @@ export class AllGuests {
     return completed
   }
 
-  /** Reads the UUID or MAC addresses of new, renamed and unnamed guests, to tell whether they have been seen before. */
+  /** Adds the UUID or MAC addresses to guests that cannot be recognized by name, such as new or renamed ones. */
   private async identified(
     pve: Pve,
     guests: readonly Guest[],

@@ -42,7 +42,7 @@ export interface EsxiLogin {
   readonly declare: () => Declaration | undefined
 }
 
-/** The functions that `autopilot init` provides to host types with their own login, such as ESXi. */
+/** The helpers that `autopilot init` provides for connecting to a new host, such as logging in to ESXi. */
 export interface HostSetup {
   readonly clock: Clock
   readonly signal: AbortSignal

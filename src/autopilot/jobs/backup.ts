@@ -27,8 +27,8 @@ import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
   /**
-   * Set by `--accept-changes`. Acknowledges the problems already reported for the selected services, and accepts empty
-   * folders in a first backup. The new backup is still checked for new problems.
+   * Set by `--accept-changes`. Dismisses the services' existing backup problems, but not any that this run finds. Also
+   * allows empty folders in a service's first backup.
    */
   readonly accept: boolean
   /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */

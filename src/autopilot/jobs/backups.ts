@@ -38,8 +38,8 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 }
 
 /**
- * True if the newest usable backup at a destination is verified, and a recent scan confirmed that it still exists. An
- * older scan is accepted for a disk that is meant to be unplugged at times.
+ * True if the newest usable backup at a destination is verified and was recently seen there. A disk that is unplugged
+ * as planned is allowed more time.
  */
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
@@ -87,8 +87,8 @@ export function chooseBackup(
       else failures.set(target, listed.error)
     }
 
-    // As a last resort, look for backups of an earlier guest with this service name, and for backups on a previously
-    // used storage.
+    // If no backup was found, widen the search. Include storages that the service used in the past, and former guests
+    // with the same service name.
     if (best() === undefined && from === undefined && choice.id === undefined)
       found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
     const chosen = best()
@@ -195,8 +195,8 @@ function mayHaveBetterBackup(
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // No backups are on record for this destination, for example on a new machine. It is worth contacting only if the
-  // primary destination could not supply its newest backup.
+  // We do not know which backups this copy destination has. Contact it only if the newest backup is unavailable at the
+  // primary destination.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

@@ -27,15 +27,15 @@ import {recordStored, storeReplica} from './store.js'
 const DAILY_MS = 22 * 3_600_000
 
 /**
- * How far the recovery bundle may lag behind the newest backup. Some lag is normal: pre-update backups do not refresh
- * the bundle, so it catches up only in the next nightly run.
+ * The recovery bundle counts as outdated if it is this much older than the newest backup. A day's lag is normal,
+ * because not every backup refreshes the bundle.
  */
 const GRACE_MS = 26 * 3_600_000
 /** The name under which a recovery bundle's checksum is stored in the bundle's metadata. */
 const CONTENTS = 'recovery bundle'
 /**
- * Name of a metadata entry of the recovery bundle. Its `identity` field says which services are copied where, as a
- * space-separated list of `service@destination`.
+ * The name under which a recovery bundle's metadata lists the configured backup copies. The list looks like `photos@usb
+ * photos@cloud`.
  */
 const COPIES = 'copies'
 
@@ -51,8 +51,8 @@ interface StoredBundle {
 }
 
 /**
- * Updates the recovery bundle (the backup of the configuration) at each destination. Skips copy destinations that have
- * their own schedule. A failure at the primary destination is returned only after the others have been tried.
+ * Updates the recovery bundle (the backup of the configuration) at each destination, except those with their own
+ * schedule. A failure at one destination does not stop the others.
  * @param isForced stores a new bundle at every destination, even if nothing has changed
  */
 export function storeExport(autopilot: Autopilot, service: ServiceSettings, isForced = false): Async<ServiceResult> {
@@ -92,10 +92,9 @@ export function storeExport(autopilot: Autopilot, service: ServiceSettings, isFo
 }
 
 /**
- * Stores a recovery bundle (the backup of the configuration) before the very first backups, which can take days.
- * Without a bundle, `recover` could not find the backups that have already finished.
- * Skipped for a Proxmox cluster, whose bundle describes the guests' backups and so must come after them. Errors are
- * ignored, because `storeExport` tries again later.
+ * Backs up the configuration before the very first data backups, so that `recover` works even if those take days.
+ * Errors are ignored, because `storeExport` tries again later.
+ * Does nothing for a Proxmox cluster, whose configuration backup must list the finished guest backups.
  */
 export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const {catalog, settings, timing} = autopilot
@@ -128,10 +127,10 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle, unless the destination already has an intact, identical one. With a Proxmox cluster, stores
- * one at least daily. A bundle that shrinks causes no data loss alert, because deleting cluster resources is normal.
+ * Stores a recovery bundle (the backup of the configuration), unless the destination has an intact, identical one. A
+ * Proxmox cluster gets a new bundle at least daily.
  * Fails with `not-supported` if this installation stores no bundles, and with `refused` if guests have vanished from
- * the cluster (`checkNoLostGuests`). Passes on failures to create or store the bundle.
+ * the cluster. Also fails if the bundle cannot be created or stored.
  */
 export function ensureBundle(
   autopilot: Autopilot,
@@ -185,8 +184,8 @@ export function ensureBundle(
 }
 
 /**
- * Returns the backup copies that were configured when a recovery bundle was made, as `service@destination`. Undefined
- * for bundles made by older versions of homelab.
+ * Returns which services are copied to which destinations according to a recovery bundle, e.g. `photos@cloud`.
+ * Undefined for bundles from older homelab versions.
  */
 export function bundledTargets({components}: Receipt): string[] | undefined {
   return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
@@ -290,8 +289,8 @@ export function exportNotes(autopilot: Autopilot): string[] {
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // If guests have vanished from the cluster, its configuration is deliberately not exported, and a separate warning
-  // says so. Do not suggest a manual export: it would replace the last one that still lists those guests.
+  // The export was skipped on purpose, because guests have vanished from the cluster. That has its own warning. Do not
+  // suggest a retry, which would replace the last export that includes those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)

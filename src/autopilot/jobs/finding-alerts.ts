@@ -64,10 +64,7 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   }
 }
 
-/**
- * Returns the commands that the alert for a backup problem is allowed to suggest. None of them overwrites data. If the
- * fix needs another command, the alert points to `homelab autopilot status`, which prints the complete advice.
- */
+/** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
 function safeCommands({destination, holds = [], service}: Finding): string[] {
   const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
   const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
@@ -94,8 +91,8 @@ export function nameOf({destination, service}: Finding): string {
 }
 
 /**
- * Returns the key that identifies the alert for a backup problem in the notification queue. Alerts for failed backups
- * use the service name as their key, so this key starts with `#` to avoid a collision.
+ * Returns the key of the alert for a backup problem. Other backup alerts are keyed by service name, so the `#` prefix
+ * prevents collisions.
  */
 export function subjectOf({id}: Finding) {
   return {topic: 'backup', id: `#${id}`} as const

@@ -60,7 +60,8 @@ export function scopeOf({destination, service}: Target, kinds: readonly FindingK
 
 /**
  * Updates the alerts about a service's damaged, deleted or overdue backups at one destination. Call it after recording
- * a check result. A new "overdue" alert waits while the service has a running job, which may be making the backup.
+ * a check result. While a job is running for the service, no new "overdue" alert is raised, because a backup may be on
+ * its way.
  */
 export function reviewTarget(autopilot: Autopilot, target: Target): void {
   review(autopilot, target, () => !autopilot.state.isRunning(target.name))
@@ -88,8 +89,8 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
 }
 
 /**
- * Reports overdue backups, and destinations that share a disk. Also checks the backups that are protected from pruning
- * after a data loss, and ends that protection when it expires.
+ * Reports overdue backups, and destinations that share a disk. Also checks the backups that were kept because of a data
+ * loss, and releases expired ones for pruning.
  */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
@@ -171,8 +172,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
-    // If the newest backup is intact, do not suggest making another one, because that would not repair the older,
-    // damaged backups.
+    // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
     const isSuperseded = replicas[0]?.condition === 'intact'
     drafts.push({
       kind: 'replica-damaged',
@@ -204,13 +204,12 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // Keep an open "overdue backup" alert open while the destination has no backups at all. Without this, replacing the
-  // backup disk with an empty one would resolve the alert, because an empty disk does not count as overdue at first.
+  // Swapping in an empty backup disk must not resolve an "overdue backup" alert. Keep the alert open until the disk has
+  // a backup.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
-    // If the newest backup has already been copied, copying is not at fault. The primary destination gets its own alert
-    // about the overdue backup.
+    // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
     if (original === undefined || original.run === newest?.run) return []
   }
@@ -237,8 +236,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the backup destinations that seem to share a disk and have not been reported for it yet. This compares device
- * numbers from earlier scans. Linux reuses the numbers of removed disks, so scan again before warning the user.
+ * Returns the destinations that had the same device number at their last scan, and so may share a disk. Skips those
+ * already reported. Callers should rescan them before warning, because Linux reuses device numbers.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))

@@ -87,8 +87,8 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // Plain archives do not record how much data changed since the previous backup. restic does, so use its numbers if
-  // the backups were copied to a repository. Skip each repository's first backup, in which all data is new.
+  // Only restic records how much new data each backup added, so fill in missing numbers from copies in restic
+  // repositories. Skip each repository's first backup, in which all data is new.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -99,9 +99,9 @@ export function recordedNeed(
 }
 
 /**
- * Forecasts the storage space and the verification downloads for each backup folder and repository. Uses only recorded
- * data and the free space of disks.
- * @param measured freshly measured storage needs by service, which take precedence over recorded data
+ * For each backup folder and repository, forecasts how much space it will need and how much data will be downloaded to
+ * verify it. Reads no backups.
+ * @param measured new measurements by service, to use instead of the recorded sizes
  */
 export async function forecastDestinations(
   autopilot: Autopilot,

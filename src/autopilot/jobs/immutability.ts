@@ -14,8 +14,8 @@ import {reportFindings} from './findings.js'
  */
 const DAILY_MS = 22 * 3_600_000
 /**
- * A daily test checks that an immutable destination refuses deletions. A passed test stays valid for this long, so two
- * days without a clear result do no harm.
+ * How long a destination counts as immutable after it refused a test deletion. The test runs daily, so this allows for
+ * two missed or inconclusive tests.
  */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'it is a folder, so root on this machine can delete its backups')
@@ -40,8 +40,8 @@ interface Probes {
 /**
  * Tests once a day that each immutable destination really refuses deletions, and reports those that do not. Never
  * fails.
- * @param isInteractive true to repeat today's test. A passed test is still not repeated on servers that log deletion
- * attempts, to keep their logs clean.
+ * @param isInteractive true to test again on the same day. Ignored for a server that has passed and that logs every
+ * deletion attempt.
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -83,8 +83,7 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // Normally, test the destination's immutability once a day. If a test is inconclusive after an earlier one passed,
-  // retry sooner, because the earlier result will expire.
+  // Test immutability once a day, but retry sooner if a destination that used to pass could not be tested last time.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -128,8 +127,8 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
 }
 
 /**
- * Returns the database key for a destination's immutability test results. One destination can use both a Proxmox
- * storage and a restic repository, so the key includes the address to tell them apart.
+ * Returns the database key under which a destination's immutability test results are saved. It includes the address,
+ * because a destination can have two: a Proxmox storage and a restic repository.
  */
 function keyOf({catalog, settings}: Autopilot, target: Target): string {
   return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`

@@ -96,8 +96,8 @@ export function inspectBackup(
 }
 
 /**
- * Returns a fallback result for when data loss detection crashes, so that the backup can still finish. It leaves known
- * problems open. It also protects the previous backup from pruning, so that the next run can compare with it.
+ * Returns a fallback result if the comparison with the previous backup crashes, so that the new backup still succeeds.
+ * The previous backup is protected from pruning, so that the next run can retry the comparison.
  */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
@@ -147,8 +147,7 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // Fall back to damaged backups, because their file lists are often still readable. Without the old list, there is no
-  // way to tell whether lost files have come back.
+  // Try damaged backups last, but do not skip them. Their file lists are often still readable.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
@@ -174,8 +173,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // Prefer an earlier backup that was itself checked for data loss. An unchecked one, left by a killed run, might
-  // already lack data, so comparing with it would hide the loss.
+  // Prefer to compare with a backup that was itself checked for data loss. If a killed run skipped that check, both
+  // backups could lack the same data without anyone noticing.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

@@ -19,10 +19,10 @@ export function guestComponents({vmids}: BundleContent): Component[] {
 }
 
 /**
- * Fails with `refused` if many guests have disappeared since the last recovery bundle, as after a disaster. A new
- * bundle would omit them, so a later recovery would silently skip them.
- * @param isOwn false for this installation's first bundle at the destination. A recovery may still be incomplete then,
- * so no guest may be missing.
+ * Fails with `refused` if many guests in the previous recovery bundle no longer exist. After a disaster, a new bundle
+ * would omit those guests, and they would never be recovered.
+ * @param isOwn true if this installation has stored a bundle at the destination before. If false, even one missing
+ * guest fails the check.
  */
 export function checkNoLostGuests(
   previous: Receipt | undefined,

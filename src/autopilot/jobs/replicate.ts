@@ -93,8 +93,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   }
 
   /**
-   * Returns a reminder for each destination that is connected but lacks the newest backups, such as a USB disk that was
-   * just plugged in.
+   * Returns messages that remind the user to run `backup copy`, one for each reachable destination that lacks the
+   * newest backups.
    */
   reminders(targets: readonly Target[]): string[] {
     const {catalog, state} = this.autopilot
@@ -153,8 +153,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(value, maintenance)
     })
-    // Update the recovery bundle at every destination that received copies, so that a rarely connected disk has a
-    // current one too.
+    // After copying backups to a destination, also update its recovery bundle (the configuration backup). For a rarely
+    // connected disk, this may be the only chance.
     const reached = new Set(updated.map(({target}) => target.destination.name))
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
     for (const target of bundles) await refreshBundle(autopilot, target, {run})
@@ -227,8 +227,8 @@ export function checkCopyable(
 }
 
 /**
- * Chooses the newest usable backup to copy, preferring those that the autopilot inspected when they were made. Any
- * other could have been planted on the Proxmox storage, and its copy would get our signature.
+ * Chooses the newest usable backup to copy, preferring those that the autopilot is known to have made. Copies get
+ * signed, so copying a backup planted by an attacker would make it look authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
@@ -264,8 +264,8 @@ function ensureCopy(
       catalog
         .replicas(target)
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
-    // A backup is not copied again if it already has an intact copy. Run the daily verification first, so that any
-    // damaged copy that it finds is replaced in this run.
+    // This backup may already have a copy that is recorded as intact. Run the daily verification before relying on that
+    // record, so that a damaged copy is replaced right away.
     if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
       yield* scrubTarget(autopilot, target, destination)
     const present = ofBackup()

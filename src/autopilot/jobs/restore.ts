@@ -225,8 +225,8 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
 }
 
 /**
- * Removes the backup metadata that a restore does not need before the restore request is recorded. The metadata can be
- * large, and would clutter the output of `autopilot runs`.
+ * Returns the backup without its bulky metadata, such as notes and warnings. A restore does not need it, and it would
+ * clutter the output of `autopilot runs`.
  */
 function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
@@ -242,8 +242,8 @@ function isSame(a: RestoreJob, b: RestoreJob): boolean {
 }
 
 /**
- * True if a completed in-place restore has rewritten every file that an earlier, interrupted restore may have left half
- * restored.
+ * True if a completed restore covers all the paths of an earlier, interrupted one. No half-restored files remain in
+ * that case.
  */
 function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
   return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')

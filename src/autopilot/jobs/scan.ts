@@ -53,8 +53,8 @@ export class ScanBatch {
   }
 
   /**
-   * Returns a service's backups at one destination, as they were recorded when this `ScanBatch` was created. Returns
-   * undefined if the batch has expired or does not include them.
+   * Returns the backups that were known for a service and destination before this batch of scans began. Returns
+   * undefined if that list is missing or too old.
    */
   replicasBefore({name}: Target): readonly Replica[] | undefined {
     const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
@@ -195,8 +195,8 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
   if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
 
-  // Do not rewrite the database record of a backup that has not changed. The time of the destination's last listing
-  // already shows when the backup was last seen.
+  // If a backup has not changed, skip the database write. Its "last seen" time needs no update, because the time of the
+  // whole scan is recorded separately.
   const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
   const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
   const isUnchanged =
@@ -270,18 +270,17 @@ function originOf(
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // This backup was made with another config file. If that file is gone, it was probably renamed, so treat the backup
-  // as ours. But if we already have backups of the service and none was made with that file, assume that the file is
-  // unrelated.
+  // The backup was made with a different config file, which may be ours under an old name. Assume so if that file no
+  // longer exists, unless all of our known backups came from other files.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 
 /**
- * Restores state that is missing after a lost database or a killed run. Each backup's metadata lists the open problems
- * and the backups to protect from pruning, so both are imported from there.
- * @param adopted the backups that were just discovered at the destination
- * @param known the backups of the service that were already recorded
+ * Rebuilds a service's records from the metadata in its backups, after the state database was lost or a run was killed.
+ * This recovers the open problems and the list of backups that must not be pruned.
+ * @param adopted the newly discovered backups
+ * @param known the backups that were already recorded
  */
 function recoverRecords(
   autopilot: Autopilot,
@@ -290,8 +289,8 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // Find the backups whose metadata has already been imported. A backup on a Proxmox storage has no such metadata, so
-  // it does not count: its copy at another destination may still have some to import.
+  // Consider only the known backups that have homelab's metadata. A backup on a Proxmox storage has none, so the
+  // metadata may still have to be imported from a copy.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
@@ -314,9 +313,8 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * Handles an old backup that was missed when the state database was rebuilt, because its destination was offline. It
- * might hold files that have been lost since. So it is protected from pruning until it has been compared with the next
- * backup.
+ * Handles a backup that turns up after the state database was rebuilt, for example on a disk that was offline. It may
+ * hold the only copy of some files, so it is not pruned until it has been compared with a new backup.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -47,8 +47,8 @@ export async function refreshTargets(
       // damage.
       state.isRunning(target.name) ? ok() : scrubTarget(autopilot, target, destination, budgetBytes / targets.length),
     )
-  // List the primary destination first, because the copy destinations are compared with it to detect that they are the
-  // same storage.
+  // Scan the primary destination first. The other scans use its result to check that they are not pointing at the same
+  // storage.
   for (const isPrimary of [true, undefined]) {
     const group = targets.filter(({destination}) => destination.isPrimary === isPrimary)
     await catalog.batchScans(() => fanOut(group, ({name}) => name, refresh, {parallel: PARALLEL_SCANS, signal}))
@@ -61,9 +61,9 @@ export async function refreshTargets(
 }
 
 /**
- * Verifies a service's backups at one destination, and records any damage. It starts with backups whose files have
- * changed, and the newest backup if it is unverified. It then rechecks the others in rotation, within the `read_back`
- * limit. Fails if the destination cannot be listed or read.
+ * Verifies a service's backups at one destination, and records any damage. Urgent ones come first, such as backups
+ * whose files have changed on disk. The rest take turns, at the rate that the `read_back` setting allows. Fails if the
+ * destination cannot be listed or read.
  */
 export function scrubTarget(
   autopilot: Autopilot,
@@ -101,8 +101,7 @@ export function scrubTarget(
     }
 
     if (destination.isPooled) {
-      // No download limit is needed here. Verifying any backup in a restic repository runs the repository's daily
-      // check, which limits how much it reads.
+      // A restic repository's own daily check limits how much data is read, so no byte limit is needed here.
       const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
       const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
       for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
@@ -132,8 +131,8 @@ function rereadWithinBudget(
     catalog
       .replicas(stored)
       .reduce((sum, replica) => sum + (assess(replica).condition === 'missing' ? 0 : replica.receipt.sizeBytes), 0)
-  // The `read_back` setting limits how much backup data is verified. If it is a size rather than a percentage, all
-  // services at a destination share that amount.
+  // The `read_back` setting says how much backup data to verify. A fixed size, such as 50 GB, is the total for all
+  // services at the destination.
   const sharing = readBack !== undefined && 'bytes' in readBack ? settings.services : []
   const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
   const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
@@ -146,8 +145,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // If the next verification is implausibly far in the future, run it now. The clock may have been wrong, or the user
-    // has since raised the verification rate (`read_back`).
+    // If the next verification is implausibly far in the future, run it now. This happens after the clock is corrected
+    // or the `read_back` setting is raised.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -178,8 +177,7 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // Backups made by another homelab installation are not in our database. For those, use only the verification that
-    // just ran.
+    // A backup made by another homelab installation has no check history here. Judge it by this one result.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined
@@ -187,9 +185,9 @@ export function readReplica(
 }
 
 /**
- * Fully verifies a service's newest backup at a destination, or every backup if `all` is set. On a machine that has
- * made no backups there, uses the backups of other homelab installations. Fails with `check-failed` if a backup is
- * damaged, missing or unsigned.
+ * Fully verifies a service's newest backup at a destination, or every backup if `all` is set. If this installation has
+ * no backups there, verifies those that other installations made. Fails with `check-failed` if a backup is damaged,
+ * missing or unsigned.
  */
 export function verifyTarget(
   autopilot: Autopilot,

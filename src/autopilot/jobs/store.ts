@@ -102,8 +102,8 @@ function withSpaceDetails(
 }
 
 /**
- * Records a backup that was just stored and verified. If an earlier copy of it had gone missing from that destination,
- * that record is removed.
+ * Records a backup that was just stored and verified. If the same backup was recorded as missing from this destination,
+ * the new record replaces the old one.
  */
 export function recordStored({catalog, timing}: Autopilot, target: Target, stored: Listed): void {
   const {objectId, receipt} = stored

@@ -8,9 +8,8 @@ const MISSED_CHECKS = 3
 const MIN_LIFETIME_MS = 10 * 60_000
 
 /**
- * Returns the health to display for each monitored item, by name. A failure is shown until a check passes.\n`up`
- * changes to `unknown` if the cluster no longer lists the item, or if a service's health checks have not run recently.
- * Other items with an outdated `up` result are omitted.
+ * Returns the health to display for each monitored item, by name. A failure is shown until a check passes. An outdated
+ * `up` result is not trusted: it becomes `unknown` or is left out.
  * @param now ms since 1970
  */
 export function currentHealth(
@@ -30,8 +29,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Nodes and storages are checked together with the cluster API. If one has an older result than the API, the latest
-    // check missed it, so its health is unknown.
+    // The latest check of the cluster gave no result for this node or storage. Show its health as unknown instead of
+    // using an older result.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)

@@ -135,8 +135,8 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', '
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
   const {check, evidence, fix = '', message, severity, subject} = finding
-  // The fix is safe to suggest in an alert if it is a single `homelab` command, because `doctor` shell-quotes every
-  // name that it inserts.
+  // Alerts must never suggest a command that an attacker could have injected. A single `homelab` command from `doctor`
+  // is safe, because the names in it are shell-quoted.
   const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
@@ -182,8 +182,8 @@ function isMonitored({check, message}: Finding): boolean {
 const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
 
 /**
- * The `homelab doctor` checks whose problem IDs do not depend on the message. For example, a node's "certificate
- * expires soon" and later "has expired" count as the same problem.
+ * The `homelab doctor` checks for which a changed message is not a new problem. For example, a node's "certificate
+ * expires soon" may later become "has expired".
  */
 const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 

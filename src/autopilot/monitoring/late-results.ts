@@ -13,8 +13,8 @@ export class LateResults<R> {
   readonly #running = new Map<string, Promise<R>>()
 
   /**
-   * Runs the check for each item, and returns the results that are ready in time.
-   * @param waitMs how long to wait for results; `Infinity` starts every check afresh and waits for all of them
+   * Runs a health check for each item, and returns the results that arrive within `waitMs`.
+   * @param waitMs with `Infinity`, checks that are still running from an earlier call are not reused
    */
   async of<T extends {readonly name: string}>(
     items: readonly T[],

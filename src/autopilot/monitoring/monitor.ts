@@ -72,9 +72,8 @@ export class Monitor {
 
   /**
    * Runs health checks, and records their results and alerts in one transaction.
-   * @param repeat true to retry a failed check at once, until the service counts as down. False to leave retries to
-   * later calls, and to batch database writes.
-   * @param maxAgeMs how long the cluster and internet checks may be cached
+   * @param repeat true to retry failed checks within this call, false to run each check only once
+   * @param maxAgeMs how long the results of the cluster and internet checks may be cached
    * @param withCluster true to also check nodes and storages
    */
   async check(
@@ -231,8 +230,8 @@ export class Monitor {
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
       ...(await this.components.of(composite, (service) => observeComponents(this.autopilot, service), waitMs)).flat(),
     ]
-    // A public URL may have failed its check because the internet connection has just dropped. If the connection was up
-    // at its last test, test it again now.
+    // The check of a public URL may have failed because our own internet connection is down. Test the connection now,
+    // unless it is already known to be down.
     const isSuspicious =
       offline === undefined && observed.some(({dependsOn}) => dependsOn.some(({kind}) => kind === 'internet'))
     const problem = isSuspicious ? (await this.uplink.get(0)).value : offline
@@ -266,8 +265,8 @@ export class Monitor {
   }
 
   /**
-   * Checks that the backup folder responds and has enough free space for the next backups. Returns a health check
-   * result only if the folder has a problem or has had one before.
+   * Checks that the backup folder responds and has enough free space. Returns nothing for a folder that has never had a
+   * problem.
    */
   private async folder(): Promise<Observation[]> {
     const {catalog, health, settings, timing} = this.autopilot
@@ -287,8 +286,8 @@ export class Monitor {
   }
 
   /**
-   * Reports on the daemon itself as a health check result, for example on whether its config file is valid. A passing
-   * result is returned only if the check has failed before.
+   * Converts a problem of the daemon itself, such as an invalid config file, to a health check result. Returns no
+   * result for a check that has never failed.
    */
   private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot
@@ -449,8 +448,8 @@ function guestState(
           : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
       }),
       ({message}) => {
-        // If the guest cannot be found by name but the cluster lists guests without names, assume that it is one of
-        // them. Proxmox VE stops listing the names of a node's guests a few minutes after the node fails.
+        // A few minutes after a node fails, Proxmox VE lists its guests without their names. A guest that was not found
+        // by name may therefore be on a failed node.
         const nameless = guests
           .unwrapOr([])
           .filter((candidate) => guest.vmid === undefined && isNameUnknown(candidate) && candidate.type === type)

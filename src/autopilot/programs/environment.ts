@@ -30,10 +30,7 @@ export function programEnvironment(all: Variables, more: readonly string[] = [])
   return Object.fromEntries(Object.entries(all).filter(([name]) => PASSED.test(name) || more.includes(name)))
 }
 
-/**
- * Returns the cloud storage variables, which only restic may receive. Each repository gets only those for its own
- * backend.
- */
+/** Returns the environment variables that only restic may receive: `RESTIC_*` and cloud storage credentials. */
 export function storageVariables(all: Variables): Readonly<Record<string, string>> {
   const isForRestic = (name: string): boolean => name.startsWith('RESTIC_') || isStorageLogin(name)
   return Object.fromEntries(

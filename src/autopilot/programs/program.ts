@@ -43,15 +43,13 @@ export interface Program {
   /** Working directory. Only for local programs. */
   readonly cwd?: string
   /**
-   * Time in ms after which a local program that is stuck waiting for a server is stopped. A program counts as stuck
-   * even if it keeps printing status output.
+   * Stops the program if it makes no progress for this many ms. Printing status lines does not count as progress. Only
+   * for local programs.
    */
   readonly stallMs?: number
   /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
   readonly cause?: RegExp
-  /**
-   * Runs the program without access to the terminal. If the autopilot is interrupted, it sends SIGINT to the program.
-   */
+  /** Detaches the program from the terminal. Ctrl-C then reaches only the autopilot, which forwards it as SIGINT. */
   readonly withoutTerminal?: boolean
 }
 
@@ -60,7 +58,10 @@ export interface Running {
   readonly process: ChildProcessWithoutNullStreams
   /** Resolves when the program has ended, or could not be started. */
   readonly ended: Promise<Ended>
-  /** Kills the program. If it has a time limit, all processes that it has started are killed, too. */
+  /**
+   * Kills the program. If it was started through `Programs.within` or `Programs.cancellable`, also kills its child
+   * processes.
+   */
   stop(): void
 }
 
@@ -276,8 +277,7 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // A program does not time out while data is flowing. Both its own I/O and the progress of the backup or restore
-    // that it belongs to count as activity.
+    // Do not time out while data is flowing, either through this program or elsewhere in the same backup or restore.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
@@ -365,8 +365,8 @@ export class Programs {
 }
 
 /**
- * Returns a phrase for messages about a program that needs SSH, such as `use an SFTP repository`. Returns undefined for
- * other programs.
+ * Describes what a program needs SSH for, such as `use an SFTP repository`, for an error message. Returns undefined if
+ * it does not need SSH.
  */
 function sshAction({args, command, env = {}, host}: Program): string | undefined {
   if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`

@@ -58,8 +58,8 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // Successful retries are not tracked. If this request last failed long ago, assume that it has worked since, and
-      // start a new timeout.
+      // Measure how long this request has been failing. After a long gap between two failures, start over, because it
+      // probably succeeded in between.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -112,8 +112,8 @@ interface Counted {
 }
 
 /**
- * Counts the bytes that a child process prints, because Bun does not. A stuck process may keep printing status lines,
- * so these bytes must not count as progress.
+ * Counts the bytes that a child process prints, because Bun has no such counter. Stall detection subtracts them from
+ * the process's I/O, since a stuck process may still print status lines.
  */
 export function countOutput(pipe: Counted & Readable): void {
   // Unlike `on`, `prependListener` does not switch the stream to flowing mode.

@@ -5,9 +5,9 @@
 const LOOP = /\bfor\s+\w+\s+in\b[^;\n]*(?:\$\(|`)/
 
 /**
- * Bash code that is prepended to a user's hook. It aborts the hook if a command inside `$(…)` fails, which `set -e` can
- * miss. Harmless failures are ignored, such as grep without a match, or a command with `||` or `2>/dev/null`.
- * In its `watch` function, $1 is the number of commands in the failed pipeline, and $2 is the first one's exit code.
+ * Bash code that aborts a user's hook if a command inside `$(…)` fails, which `set -e` can miss. It ignores harmless
+ * failures, such as grep finding no match.
+ * Arguments of `watch`: $1: number of commands in the failed pipeline, $2: exit code of its first command
  */
 const WATCH = `watch() { local expected='(2> ?/dev/null|[$][(]ls )[^;)]*[|] *'; case "$BASH_SUBSHELL $1 $2 $BASH_COMMAND" in
 '0 '* | *' 1 '?' ls '* | *'2> /dev/null'* | *' 1 1 '*'grep '* | *' 1 1 [ '* | *' 1 1 pidof '* | *' '[2-9]' 0 '* | *' '[2-9]' 141 '*) ;;

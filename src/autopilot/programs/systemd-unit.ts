@@ -7,9 +7,8 @@ export interface UnitRequest {
 }
 
 /**
- * systemd sandboxing options for the daemon. They still let it run ssh, restic and docker, back up all readable files,
- * and restore setgid files. System units also get `ROOT_HARDENING`, which needs root and makes /usr, /boot and /etc
- * read-only.
+ * systemd sandboxing options for the daemon. They must allow it to run ssh, restic and docker, read the files to back
+ * up, and restore setgid files. Options that require root are in `ROOT_HARDENING`.
  */
 const HARDENING = `UMask=0077
 NoNewPrivileges=yes

@@ -302,12 +302,12 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
-  // tar gives a sparse file a dummy name that contains tar's process ID. A long or non-ASCII name is repeated in a pax
-  // `path` record. Drop that record to keep the archive reproducible.
+  // For a sparse file, the pax `path` record holds only a dummy name that contains tar's process ID. Drop the record to
+  // keep the archive reproducible.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // Make the dummy name of a sparse file (`GNUSparseFile.PID/name`) reproducible. Replace the PID with 0. Also cut the
-  // name to a fixed length, because a longer PID leaves less room for the rest.
+  // tar stores a sparse file as `GNUSparseFile.PID/name`. To get the same bytes on every run, replace the PID with 0.
+  // Also cut long names to a fixed length, because where tar cuts them depends on the PID's length.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),

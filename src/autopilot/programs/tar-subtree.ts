@@ -8,8 +8,8 @@ export interface Subtree {
   /** Absolute path of the file or folder to extract from the backup. */
   readonly path: string
   /**
-   * Hard links that point out of the folder being extracted. tar stores a file's data only once, under the path
-   * `stored`, so that entry is extracted as `link` instead. One link per file is enough.
+   * Hard links whose data is outside the folder being extracted. For example, when extracting `/b`, tar may hold the
+   * data of `/b/file` (`link`) under `/a/file` (`stored`). List only one link per file.
    */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
 }

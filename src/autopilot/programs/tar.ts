@@ -118,9 +118,8 @@ export function unpackingProgram(target: string, host: Program['host']): Program
 }
 
 /**
- * Rewrites exclude patterns for tar and restic so that they match only inside the backed-up folders. Otherwise, the
- * pattern `cache` would exclude the whole folder /mnt/cache/app. A trailing slash means "the contents of this folder",
- * which neither program supports natively.
+ * Rewrites exclude patterns for tar and restic so that they match only inside the backed-up folders. For example,
+ * `cache` must not exclude everything in a backup of /mnt/cache/app. Also adds `*` after a trailing slash.
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
   return patterns.flatMap((given) => {
@@ -142,8 +141,8 @@ export function literalPattern(path: string): string {
 }
 
 /**
- * Returns the tar options for one exclude pattern. As in restic and shells, only `**` matches across folders. A leading
- * `.*` is rewritten, because it would match the `.` in the `./` prefix of every path, and exclude everything.
+ * Returns the tar options for one exclude pattern. As in restic, only `**` matches across folders. Every path starts
+ * with `./`, so the pattern `.*` would exclude everything. It is changed to `.?*`.
  */
 function excluding(pattern: string): string[] {
   const isDeep = pattern.includes('**')

@@ -87,8 +87,8 @@ export function findBackups(
 }
 
 /**
- * True if a backup of unproven origin on a Proxmox storage belongs to another guest, judging by its VMID. The service
- * name in the backup's notes is ignored, because anyone who can make backups could fake it.
+ * True if an unauthenticated backup on a Proxmox storage has a different VMID than expected. The service name in a
+ * backup's notes proves nothing, because anyone who can make backups can fake it.
  */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (

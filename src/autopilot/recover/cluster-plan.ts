@@ -35,10 +35,9 @@ export interface ClusterRequest {
 
 /**
  * Plans how to restore the cluster's settings and guests. Changes nothing.
- * The plan's `before` list has the settings to apply first, such as network storages. Plan again after applying them,
- * because a storage can be checked only once it exists.
- * Fails with `usage` for a wrong `--map`, and with `check-failed` for a malformed export. Also returns the failures of
- * `readTarget`.
+ * A storage can be checked only once it exists. So apply the plan's prerequisites (`before`), such as network storages,
+ * and then plan again.
+ * Fails with `usage` for a wrong `--map`, with `check-failed` for a malformed export, or like `readTarget`.
  */
 export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<ClusterPlan, Failure> {
   const {ssh} = request

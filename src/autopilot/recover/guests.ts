@@ -54,8 +54,8 @@ export function planWithGuests(
         continue
       }
 
-      // A recovery rehearsal assumes that all guests are lost, so also check that the guests that still exist could be
-      // restored.
+      // Check that the guest could be restored even if it still exists. A recovery rehearsal needs this answer, because
+      // it pretends that all guests are lost.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)

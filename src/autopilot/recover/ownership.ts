@@ -9,8 +9,8 @@ import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
 
 /**
- * How long freshly restored data is assumed to be unmodified. During this time, a recovery may overwrite the data
- * again.
+ * For this long after a restore, assume that nobody has changed the restored data, so a retried recovery can safely
+ * overwrite it.
  */
 const UNUSED_MS = 3_600_000
 
@@ -19,8 +19,8 @@ export interface RecoveryAttempt {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   /**
-   * When the recovery command started, in ms since 1970. Used to decide whether restored data is still recent enough to
-   * overwrite safely.
+   * When the recovery command started, in ms since 1970. Data that was restored long before this time may have been
+   * edited since, so it is not overwritten.
    */
   readonly since: number
 }
@@ -29,8 +29,8 @@ export interface RecoveryAttempt {
 export interface RecoveredHost {
   readonly guest: string
   /**
-   * True if the recovery may overwrite the service's files inside this guest. That is allowed shortly after the guest
-   * was restored, when nobody is likely to have changed them.
+   * True if the guest was restored so recently that it is unlikely to hold new data. The recovery may then overwrite
+   * the service's files in it.
    */
   readonly isOwn: boolean
 }
@@ -44,9 +44,9 @@ export function isStillUnused({since}: Pick<RecoveryAttempt, 'since'>, time: num
 }
 
 /**
- * Returns the restored guest in which a service runs, if any. `isOwn` is true while the recovery may overwrite the
- * service's files in that guest. To protect new data, this permission expires an hour after the guest's first start (or
- * its restore, if no start was recorded). It also expires once a recovery finishes without a failure for the service.
+ * Returns the restored guest in which a service runs, if any. The result also says whether the recovery may still
+ * overwrite the service's files there. To protect new data, that is allowed only during the guest's first hour of use,
+ * and only until the service has been recovered.
  */
 export function recoveredHost(
   attempt: RecoveryAttempt,
@@ -70,8 +70,8 @@ export function recoveredHost(
 }
 
 /**
- * Records when a restored guest is first started, which can be hours after its restore. For one hour from then, the
- * recovery assumes that the guest has no new data, and may overwrite its files.
+ * Records when a restored guest is first started. The recovery may restore files into the guest for one more hour.
+ * After that, it could overwrite new user data.
  */
 export async function recordFirstStart(
   {state, timing}: Autopilot,

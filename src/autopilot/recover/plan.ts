@@ -26,13 +26,13 @@ export interface Planning {
   readonly bundle: Bundle
   readonly request: RecoveryRequest
   /**
-   * True to plan only a rehearsal of the recovery, which assumes that all guests and files are lost. If it restores
-   * from a secondary backup destination, it assumes that the primary one is lost too.
+   * True to plan only a rehearsal, which pretends that all guests and files are lost. A rehearsal that uses backup
+   * copies also pretends that the primary destination is lost.
    */
   readonly isRehearsal?: boolean
   /**
-   * Asks the user whether to restore the backup from before a reported data loss instead of the newest one. Default:
-   * no.
+   * Called if a service had a data loss alert. Returns true if the user wants the backup from before the loss. Without
+   * this callback, the newest backup is restored.
    */
   readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
 }
@@ -144,8 +144,8 @@ async function chooseFor(
     })
   }
 
-  // A recovery runs with a temporary copy of the config file, so every backup seems to come from a different config
-  // file. Drop that warning.
+  // Do not warn that the backup was made with a different config file. That is always the case in a recovery, which
+  // uses a temporary copy of the file.
   const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
     (doubt) => !doubt.endsWith(OTHER_FILE),
   )
@@ -258,8 +258,8 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
-    // Treat all backups from one backup run as equally old, so that their order in that run does not affect the order
-    // in which services are recovered.
+    // Services are sorted by backup time. Give all backups of one run the same time, because their order within the run
+    // is irrelevant.
     return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
   }
   const names = services

@@ -8,8 +8,8 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
 }
 
 /**
- * Returns the saved plan of a recovery, updated with where each guest will be restored. That is decided again once the
- * cluster's storages and bridges are restored.
+ * Returns the up-to-date plan of a recovery. Guests are planned again after the cluster's storages and bridges are
+ * restored, so this merges those changes into the original plan.
  */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const plan = recordedPlan(state, run)!
@@ -59,8 +59,8 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
 }
 
 /**
- * False if the service was already recovered with a different `--before` time. That flag excludes backups made after an
- * attack, so the earlier recovery might have restored a forged one.
+ * False if an earlier recovery restored this service with a different `--before` time. That restore must not be reused,
+ * because its backup might date from after a break-in.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)
@@ -68,7 +68,8 @@ export function hasSameCutoff(state: AutopilotState, service: string, {before}: 
 }
 
 /**
- * Returns the run ID of the service's restore in an earlier recovery, if that restore is complete or can be resumed.
+ * If an earlier recovery already started to restore this service, returns the run ID of that restore. Returns undefined
+ * if the restore failed.
  */
 export function earlierRestore(state: AutopilotState, service: string): string | undefined {
   const steps = restoreSteps(state, service)

@@ -72,11 +72,10 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Checks a service's host for existing data before a restore. There are three outcomes:
- * - undefined: the restore can proceed.
- * - a step result: no restore is needed, e.g. the files came back with their VM.
- * - `refused`: the restore would overwrite data that this recovery did not write.
- * @param hasBegun true if an earlier attempt at this restore may have written the data
+ * Checks a service's host for existing data before a restore. Returns undefined to proceed, or a result if no restore
+ * is needed (e.g. the files were restored with their VM). Fails with `refused` rather than overwrite data that this
+ * recovery did not write.
+ * @param hasBegun true when resuming an interrupted restore
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
   const {autopilot, plan, service} = work
@@ -106,10 +105,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
   })
 }
 
-/**
- * Returns the other services that this recovery run has restored on the given service's host. Services restored by
- * earlier runs are left out, because their data might have changed since then.
- */
+/** Returns the other services on the same host that the current recovery run has just restored. */
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
   const {settings, state} = autopilot
@@ -123,8 +119,8 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
 }
 
 /**
- * Returns a note for each service whose restored files were overwritten by another service's older backup. This can
- * happen if the two services share a folder, and their dependencies force the older backup to be restored last.
+ * Two services may share a folder, so restoring one can overwrite the other's files with older versions. Returns a note
+ * for each service that this restore affects in that way.
  */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
@@ -166,8 +162,8 @@ async function restoreFrom(
   const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
-    // The recovery plan may have changed since this restore was interrupted. Submit the restore request again, so that
-    // it resumes with the plan's current node, storages and bridges.
+    // When resuming an interrupted restore, submit its request again. The recovery plan may now name a different node,
+    // storage or bridge.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
     state.setProgress(run, restoreStep(name), {restoreRun: id})
     return id

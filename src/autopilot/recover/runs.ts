@@ -73,8 +73,8 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   /**
-   * Returns the outcome to record after an error in a recovery step. Later steps need a definite result, so it is
-   * `failed` unless the step was interrupted. Running the recovery again retries failed steps.
+   * Returns the outcome of a recovery step that ended with an error: `unknown` if it was interrupted, and otherwise
+   * `failed`. Running the recovery again retries failed steps.
    */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'

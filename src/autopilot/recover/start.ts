@@ -56,8 +56,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
   const needed = new Set(dependsOn(settings, planned.name))
-  // Ignore dependencies that only back up a node's system files. A recovery just extracts those files to a separate
-  // folder, so no service needs them in order to start.
+  // Backups of a node's system files do not count as dependencies. A recovery only extracts them to a separate folder,
+  // so no service needs them to start.
   const missing = plan.services.find(
     ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
   )
@@ -68,8 +68,8 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
 }
 
 /**
- * True if a non-Proxmox guest should be started after it is restored. Its power state before the disaster is unknown,
- * so it is started if it has health checks.
+ * True if a restored non-Proxmox guest should be started. There is no record of whether it was running, so assume that
+ * it was if it has health checks.
  */
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
@@ -77,8 +77,8 @@ function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
 }
 
 /**
- * True if the recovery skipped a guest because it already existed. The plan usually says so. But if the guest's host
- * was offline during planning, only the restore step finds out.
+ * True if the recovery skipped a guest because it already existed. This is detected during planning or, if the host was
+ * offline then, during the restore.
  */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
   return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true

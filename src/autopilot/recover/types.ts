@@ -25,7 +25,10 @@ export interface PlannedService {
    */
   readonly action: 'blocked' | 'keep' | 'restore'
   readonly reason?: Note
-  /** The backup to restore. Absent if there is none, or if it is on a storage that the recovery has to add first. */
+  /**
+   * The backup to restore. Absent if none was found, or if its Proxmox storage has not been added to the new cluster
+   * yet.
+   */
   readonly backup?: Backup
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   /**

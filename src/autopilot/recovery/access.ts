@@ -49,8 +49,8 @@ export function accessTo(autopilot: Autopilot, destination: DestinationSettings)
 }
 
 /**
- * Returns a repository's environment variables in a form that works on another machine, with small files included by
- * content. rclone's config file is reduced to the remotes that the repository needs.
+ * Exports a repository's environment variables for use on another machine. If a variable points to a small file, the
+ * file is exported too. Unused remotes are removed from rclone's config file.
  */
 export function portableVariables(repository: string, login: Login): Variables {
   const portable = withFiles(login)

@@ -142,8 +142,8 @@ export class Locations {
   }
 
   /**
-   * A machine such as a NAS may itself be a VM or container. If so, adds the node and storages that it runs on to its
-   * location, because losing them also destroys the machine.
+   * A machine such as a NAS may itself be a VM or container. In that case, records that it would be lost along with its
+   * hypervisor or storages.
    */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster

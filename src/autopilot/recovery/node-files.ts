@@ -19,8 +19,8 @@ export interface NodeFiles {
 }
 
 /**
- * Reads the system files of all nodes over SSH, including their secrets. The corosync key is left out if the autopilot
- * runs in its deployed container. Never fails.
+ * Reads the system files of all nodes over SSH, including secrets. An autopilot that was deployed to a container does
+ * not read corosync's authentication key. Never fails.
  */
 export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   const pve = (await autopilot.cluster()).unwrapOr(undefined)

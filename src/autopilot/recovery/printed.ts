@@ -6,8 +6,8 @@ import {destinationsOf, isEncrypted} from '../settings/target.js'
 import {accessTo, smallText} from './access.js'
 
 /**
- * The database key for the list of printed recovery kits. The stored value might not be a list, because earlier homelab
- * versions stored a password digest under the same key.
+ * The database key for the list of printed recovery kits. Check the value's type when reading it: older homelab
+ * versions stored a password hash here.
  */
 const PRINTED = 'recovery kit'
 
@@ -21,8 +21,8 @@ export interface PrintedKit {
   /** Set if the user printed the recovery kit for a specific destination, with `--destination`. */
   readonly isChosen?: true
   /**
-   * The backup copies that the config file in the recovery kit defines, each as `SERVICE@DESTINATION`. Absent if the
-   * kit has no config file, or was printed by an earlier version.
+   * The backup copies that were configured when the recovery kit was printed, as `SERVICE@DESTINATION`. Absent for kits
+   * without a config file, and for kits from older homelab versions.
    */
   readonly targets?: readonly string[]
   /**
@@ -41,8 +41,8 @@ export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefin
 }
 
 /**
- * Records that a recovery kit was printed. Only the latest kit for each destination is remembered. Likewise, only the
- * latest kit printed without `--destination` is remembered.
+ * Records that a recovery kit was printed, replacing the record of any earlier kit for the same destination. A default
+ * kit (no `--destination`) also replaces the previous default kit.
  * @param keys fingerprints of the encryption keys that the kit gives access to, by storage
  */
 export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonly<Record<string, string>> = {}): void {
@@ -68,8 +68,8 @@ export function sectionDigest(section: unknown): string {
 }
 
 /**
- * Returns the names of the encrypted destinations that a printed recovery kit could not unlock. Each destination stores
- * the passwords of the others, so the result is either all of them or none.
+ * Returns the names of all encrypted destinations, unless the user has printed a recovery kit that unlocks at least
+ * one. One is enough, because each stores the passwords of the others.
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))

@@ -79,8 +79,8 @@ export class Survival {
     lost: string,
     cluster: Result<ClusterMap, Failure>,
   ): Promise<Result<readonly Survivor[], Failure>> {
-    // Use information about the cluster even for services outside it. Their backups might be on a network share that
-    // one of its guests provides.
+    // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
+    // layout whenever it is available.
     const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
@@ -138,8 +138,8 @@ export class Survival {
   }
 
   /**
-   * Returns where a service's first backup will be stored, to check for a single point of failure. Returns an empty
-   * list if backup copies are configured, because no check is needed then.
+   * Returns the future backup location of a service that has no backups yet. Returns an empty list if copies are
+   * configured, because that location will then not be a single point of failure.
    */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup, copies} = this.autopilot.settings
@@ -178,8 +178,8 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // A storage's encryption key exists only on the cluster's nodes, unless it is in a printed recovery kit. Every
-      // node has a copy, so a single node failure destroys the key only in a one-node cluster.
+      // If the user has not printed the storage's encryption key, the only copies are on the nodes. In a one-node
+      // cluster, losing that node also loses the key.
       if (unprintedKeys(autopilot, storages).includes(storage))
         keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
     }
@@ -221,8 +221,8 @@ function knownNames(placements: readonly Placement[]): string[] {
 }
 
 /**
- * Returns everything to treat as lost when a machine or storage is lost. For a network storage, this adds its server.
- * For the local machine, it adds its node name, if it is a cluster node.
+ * Returns the names of everything that a simulated disaster destroys. Losing a network storage also means losing its
+ * server. If this machine is a cluster node, losing it also means losing that node.
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === THIS_MACHINE) return [lost, ...ownNodes]

@@ -68,8 +68,8 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
 function restoreAndCheck(trial: RunningTest, folder: string): Async<TestProof> {
   const {autopilot, service, stopwatch} = trial
   return safeTry(async function* () {
-    // Restore into a subfolder of a private folder, so that other users cannot run restored setuid programs. The
-    // subfolder's own mode is no protection, because the archive can change it.
+    // Other users must not be able to run restored setuid programs. A restore can change the mode of its target folder,
+    // so put that folder inside a private one.
     const folders = yield* tryFiles(`create ${folder}`, async () => {
       await removeFolder(folder, autopilot.programs)
       fs.mkdirSync(folder, {mode: 0o700})
@@ -96,8 +96,8 @@ function restoreAndCompare({autopilot, backup, open, service}: RunningTest, fold
         // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
         .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
     )
-    // Make the restored files readable for the current user. Skip this for root, which can read them anyway, because
-    // some containers refuse to start if their file modes have changed.
+    // Make the restored files readable for a non-root user. Root needs no change, and the original modes are safer:
+    // some containers refuse to start without them.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
     return compareFiles(yield* readFileList(autopilot, service, backup), folder)

@@ -114,8 +114,8 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
 }
 
 /**
- * True if the previous restore test found no failed systemd units. This serves as the baseline when the original guest
- * cannot be asked which units normally fail.
+ * True if the previous restore test found no failed systemd units. A unit that fails now is then a new problem, and not
+ * normal for this guest.
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
@@ -124,10 +124,10 @@ function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
 }
 
 /**
- * Runs check scripts inside the test guest, and returns the names of those that passed. A script fails if it prints
- * anything.
- * @param mayUnitsFail if true, failed systemd units only make the test inconclusive, because they might fail in the
- * original guest too
+ * Runs check scripts inside the test guest, and returns the names of those that passed. A script passes by printing
+ * nothing.
+ * @param mayUnitsFail true if the original guest might have failed systemd units too. A failed unit then makes the test
+ * inconclusive instead of failing it.
  */
 async function runChecks(
   guest: TestGuest,
@@ -153,7 +153,10 @@ async function runChecks(
   return obstacle === undefined ? ok(passed) : err(obstacle)
 }
 
-/** Marks a failed restore test as inconclusive, because the original guest could not be checked for the same fault. */
+/**
+ * Marks a failed restore test as inconclusive. The original VM may be just as broken as the restored one, but the
+ * autopilot is not allowed to check that.
+ */
 function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,

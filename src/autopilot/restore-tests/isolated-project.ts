@@ -55,7 +55,10 @@ const KEPT_KEYS = [
 ]
 /** Compose keys that need access to the host, which a test container must not have. */
 const NEEDS_HOST = ['devices', 'gpus', 'pid', 'privileged', 'provider', 'use_api_socket']
-/** Matches the capabilities that Docker grants by default, so `cap_add` may give them back after `cap_drop: [ALL]`. */
+/**
+ * Matches the Linux capabilities that Docker grants by default. They are safe in `cap_add`, because an ordinary
+ * container has them anyway.
+ */
 const DEFAULT_CAPABILITY =
   /^(?:CAP_)?(?:AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|NET_RAW|SETFCAP|SETGID|SETPCAP|SETUID|SYS_CHROOT)$/i
 const TMPFS_OPTION = /^(?:r[ow]|(?:no)?exec|nosuid|nodev|(?:size|mode|uid|gid)=\w+)$/
@@ -94,8 +97,8 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // Choose the container whose network namespace the other test containers will join. It must start first and keep
-  // running. It may depend only on one-off jobs, which then run before it, without a network.
+  // All test containers share the network namespace of one container, which must start first and keep running. So find
+  // the long-running containers that depend on nothing but one-off jobs.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
@@ -113,8 +116,8 @@ export function isolatedProject(project: string, services: readonly TestService[
       service === owner || needs(owner).includes(service)
         ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
         : {
-            // Join the shared network with `container:NAME` instead of `service:NAME`. With the latter, Compose v1
-            // falls back to the default network if the named service has not started yet.
+            // Share the other test container's network through `container:NAME`. With `service:NAME`, Compose v1 would
+            // use the default network if that container has not started yet.
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }

@@ -38,8 +38,8 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // Nested mounts are dangerous: a test container that can write to /a could replace /a/b with a symbolic link.
-    // Mounting /a/b would then expose any host path. So mount a copy of /a/b (made with hard links) that lies outside
+    // Suppose that both /a and /a/b are mounted. A test container could replace /a/b with a symbolic link, and Docker
+    // would then mount the link's target from the host. To prevent this, mount a copy of /a/b that is stored outside
     // /a.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()

@@ -170,8 +170,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // A one-off job may exit, but a server must keep running. Tell them apart by the original containers' ports and
-  // restart policies, because the restore test changes both in its own containers.
+  // Servers must keep running, whereas one-off jobs may exit. Identify servers from the configuration in the backup,
+  // because the test containers lack the original ports and restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(

@@ -99,8 +99,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // Every few restore tests, a backup copy is tested instead of the primary backup. To predict that choice, pass the
-    // sequence number of the next test.
+    // The sequence number of a restore test decides whether it uses the primary backup or a copy. Pass the number that
+    // the next test will have.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }

@@ -25,8 +25,8 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
 }
 
 /**
- * Returns the outage that made a job step fail, such as `node pve2`. The step's error may name the outage. If it does
- * not, the latest health checks are consulted, but only after a connection error or an unknown outcome.
+ * Returns the name of the outage that made a job step fail, such as `node pve2`. The name comes from the step's error,
+ * or else from the latest health checks.
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined

@@ -81,8 +81,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // A new scheduled run replaces the pending retries of earlier runs. Jobs that were postponed because their
-      // service was busy have not raised an alert yet, so report them as missed now.
+      // A new scheduled run cancels the earlier jobs that are still waiting for a retry. Report each one as missed,
+      // unless it has already raised an alert.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
@@ -132,8 +132,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
       const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
-      // A job that was missed during an outage has now succeeded, so announce that the outage is over. Monitoring may
-      // be off, or may not have noticed yet.
+      // If a job that failed during an outage has now succeeded, notify the user that the outage is over. Do not leave
+      // this to monitoring, which may be turned off.
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
@@ -259,8 +259,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         const {details, hint, kind, message} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
-        // Do not retry a job step automatically if it has already made progress. The retry would start from scratch
-        // instead of resuming.
+        // If a host was unreachable, retry the step later, but only if its work had not begun. An automatic retry
+        // cannot resume half-finished work.
         const isMissed =
           this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)

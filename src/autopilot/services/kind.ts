@@ -38,8 +38,8 @@ export interface Found {
   /** A note for the user about the settings that are proposed for the discovered service. */
   readonly note?: string
   /**
-   * The config key that holds the name by which the host knows the service, such as `domain` for a libvirt VM. The key
-   * is written only if that name differs from the service's `name` in the config file.
+   * The config key for the service's original name, in case `init` has to rename it. For example, a libvirt VM `web`
+   * that is added under another name gets `domain: web`.
    */
   readonly nameSetting?: string
   /** The settings that identify the service on its host. */

@@ -11,10 +11,10 @@ import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest
 const MAX_TASKS = 1000
 
 /**
- * Filters out the temporary guests of restore tests, including those of other homelab installations. Tags and names are
- * no proof, because other Proxmox users can set them. In case of doubt, a guest stays in the list.
- * @param vmids the range that this installation reserves for test guests
- * @param backedUp guests that already have backups, which always stay in the list
+ * Removes the temporary guests of restore tests from a list of guests. A test tag alone is not enough to remove a
+ * guest, because another user could put that tag on a real one.
+ * @param vmids the VMID range reserved for test guests
+ * @param backedUp guests that already have backups; these are never removed
  */
 export async function withoutTestGuests(
   pve: Pve,
@@ -33,9 +33,8 @@ export async function withoutTestGuests(
     if (read.isErr()) return isReserved && known.length === 0 && (isTagged || guest.status === 'unknown')
     const config = read.value
     if (known.some(({identity}) => !identity || identity === identityOf(type, config))) return false
-    // While a restore test is still creating its guest, the guest has no tags or disks yet. Recognize it by its
-    // `create` lock or its reserved VMID. A false match is harmless, because a guest without disks has nothing to back
-    // up.
+    // A guest without disks may be one that a restore test is still creating and has not tagged yet. A wrong guess is
+    // harmless, because such a guest has nothing to back up.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     return isTagged && !isOnline(config) && (isReserved || (await wasRestored(pve, guest)))

@@ -11,8 +11,8 @@ export interface Component {
   readonly files?: number
   readonly sizeBytes?: number
   /**
-   * The actual paths in the backup, if they differ from `name`. For example, `name` may be a symlink, or a pattern that
-   * matches dated dump files.
+   * The component's paths in the backup, if `name` is not the real path. For example, `name` may be a symlink or a
+   * pattern such as `dump-*.sql`.
    */
   readonly paths?: readonly string[]
   /**
@@ -26,10 +26,7 @@ export interface Component {
    * used.
    */
   readonly mayBeEmpty?: true
-  /**
-   * The lines of the guest's configuration that only root@pam is allowed to restore. They apply to the whole guest, but
-   * are recorded with its first disk.
-   */
+  /** The lines of the guest's configuration that only root@pam may restore. Set only on the guest's first disk. */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
   /**
@@ -51,8 +48,8 @@ export interface Component {
 }
 
 /**
- * The history of a database dump that the user's pre-backup hook writes. It is used to alert the user if the hook stops
- * refreshing the dump. `writes` and `streak` stop counting at 2.
+ * Tracks how regularly the user's pre-backup hook writes a database dump, so that an alert can be sent if it stops. The
+ * counters are capped at 2.
  */
 export interface DumpRecord {
   /** How many times the pre-backup hook has written this dump file, not necessarily in a row. */

@@ -19,8 +19,8 @@ export interface Health extends Monitored {
   readonly since: number
   readonly checkedAt: number
   /**
-   * Number of consecutive check results that contradict the current health state. It counts failures while a service is
-   * still considered up, and successes while it is down.
+   * While a service counts as up: how many checks in a row have failed. While it counts as down: how many in a row have
+   * passed.
    */
   readonly count: number
   readonly problem?: string

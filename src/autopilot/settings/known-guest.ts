@@ -130,10 +130,9 @@ export function validName(name: string, otherwise: string): string {
 export type SeenGuest = Omit<KnownGuest, 'hasRun' | 'isGone' | 'listedAs' | 'service'>
 
 /**
- * Updates the stored list of guests from the cluster's current guests. Afterwards, every guest except templates has
- * exactly one active entry, and all service names are unique. A renamed guest keeps its service. A new guest that
- * reuses the VMID of a deleted one gets a new service.
- * @param isDeleted true if a VMID is no longer in use; guests that are merely hidden by missing permissions are kept
+ * Merges the cluster's current guests, except templates, into the stored guest list. Each guest gets a unique service
+ * name, which it keeps if it is renamed. A new guest that reuses a VMID becomes a new service.
+ * @param isDeleted tells whether a missing guest was deleted, rather than hidden by permissions
  */
 export function nextGuests(
   before: readonly KnownGuest[],
@@ -167,8 +166,8 @@ export function nextGuests(
 }
 
 /**
- * Returns the stored records for a guest, best match first. There can be several, because earlier versions of the
- * autopilot sometimes marked an existing guest as deleted and added it again.
+ * Returns the stored records for a guest, best match first. There can be several, because older homelab versions
+ * sometimes created duplicates.
  */
 function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: readonly ListedService[]): KnownGuest[] {
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
@@ -177,21 +176,21 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
-    // Two unnamed guests would match by name, so reject the match if their unique IDs differ.
+    // Two guests that both lack a name are not the same guest if their unique IDs differ.
     entry.name === guest.name && (guest.name !== undefined || identity === '' || !entry.identity)
   const rank = ({isGone, service}: KnownGuest): number =>
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // No stored record has this guest's unique ID, so use the first one with its name. Leave any further matches alone:
-  // they may describe deleted guests, and are needed to find those guests' backups.
+  // No record matches the guest's unique ID, so match by name. Take only the first match: the others may be deleted
+  // guests, whose records are needed to find their backups.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
 /**
- * Gives each guest a unique service name. A guest keeps its current service name, unless the config file assigns that
- * name to another guest.
- * @param wasGone service names of the guests that were already deleted before this refresh
+ * Gives each guest a unique service name. A guest keeps its current one, unless the config file assigns it to another
+ * guest.
+ * @param wasGone the service names of guests that were already recorded as deleted
  */
 function withServiceNames(
   guests: readonly Candidate[],
@@ -202,8 +201,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // If the name clashes with a service that is not a guest, the guest keeps the name. Loading the config file then
-    // reports the clash as an error.
+    // The config file may use this guest's name for a non-guest service, such as a folder. Keep the duplicate name, so
+    // that config validation reports it.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])

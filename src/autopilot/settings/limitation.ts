@@ -11,10 +11,7 @@ export interface Limitation {
   readonly remedy?: string
 }
 
-/**
- * True if a feature that the host lacks prevents the service's scheduled backups, restore tests or updates. Manual
- * actions, such as restores, are not considered.
- */
+/** True if a limitation of the host blocks one of the service's scheduled jobs: backups, restore tests or updates. */
 export function blocksJob(
   {feature}: Limitation,
   service: ServiceSettings,

@@ -26,8 +26,8 @@ export interface StorageLayout {
 }
 
 /**
- * The NAS system, such as Unraid, on which a service runs. The config file lists the NAS as a service of its own, with
- * the same `host`.
+ * The NAS operating system of a service's host, such as Unraid. It is known if the config file also has an entry for
+ * the NAS itself, with the same `host`.
  */
 export interface Platform extends StorageLayout {
   /** `type` is the NAS's operating system, such as `unraid`. `server` is the NAS's service name in the config file. */

@@ -313,8 +313,8 @@ export interface AutopilotSettings {
   /** Set if the recovery bundle (the backup of the cluster's configuration) includes the system files of the nodes. */
   readonly hasSystemFiles?: boolean
   /**
-   * The internal service for the recovery bundle, a daily backup of the cluster's configuration. It is stored like any
-   * other service, but is not listed in `services` and has no status of its own.
+   * A hidden service that backs up the cluster's configuration daily, as the recovery bundle. It is not listed in
+   * `services` and has no status.
    */
   readonly clusterExport?: ServiceSettings
   /** The services that the config file disables with `enabled: false`. */
@@ -354,8 +354,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // A new guest may reuse a deleted guest's name or VMID. So look the deleted guest up as `NAME (deleted)`, which never
-  // matches, because guest names cannot contain spaces.
+  // For a deleted guest, use a name that no guest can have: `NAME (deleted)`. Its real name or VMID might belong to a
+  // new guest by now.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

@@ -5,7 +5,10 @@ import {shellWord} from '../../domain/text/shell-words.js'
  * ends with the sentence or line. Commands that need no config file are not matched.
  */
 const SUGGESTED = /(?<=: )homelab autopilot (?!(?:init|recover|repository|schema)\b).+?(?=[.;,](?: |$)|$)/gm
-/** Matches the commands that start a daemon. With `--local`, they could start a second one next to a deployed daemon. */
+/**
+ * Matches the commands that start a daemon. Never suggest them with `--local`, or the user could end up with two
+ * daemons.
+ */
 const STARTS_DAEMON = /^homelab autopilot (?:deploy|install|serve)\b/
 
 /**

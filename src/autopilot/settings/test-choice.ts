@@ -4,9 +4,7 @@ export type Priority = (typeof PRIORITIES)[number]
 export interface TestCandidate {
   readonly name: string
   readonly priority: Priority
-  /**
-   * Restore tests run in rounds, numbered from 0. These are the rounds in which this service was tested, oldest first.
-   */
+  /** The numbers of the restore test rounds that included this service, in ascending order. The first round is 0. */
   readonly rounds: readonly number[]
 }
 

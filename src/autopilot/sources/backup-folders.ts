@@ -30,9 +30,9 @@ function addressOf(backup: BackupSettings): string | undefined {
 }
 
 /**
- * Returns the folders to exclude so that a backup never contains other backups, even through symbolic links. Normally,
- * each destination folder is excluded whole. If the service's own data is inside one, only `DESTINATION/SERVICE` is
- * excluded. Fails with `config-invalid` if the data is inside that subfolder.
+ * Returns the destination folders to exclude, so that a backup never contains other backups. If a destination folder
+ * also holds the service's live data, only the subfolder with the service's backups is excluded. Fails with
+ * `config-invalid` if the live data is in that subfolder.
  */
 export function excludedFolders(
   {name}: Pick<ServiceSettings, 'name'>,

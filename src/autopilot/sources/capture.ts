@@ -77,8 +77,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const hasHook = startedAt !== undefined
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
-      // A path can be in several of these lists, and its last entry wins. For example, the signing key is recorded as
-      // excluded even if the user listed it as a path to back up.
+      // Remove duplicate paths, keeping the last entry. A path that was both requested and excluded is thus recorded as
+      // excluded.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
@@ -119,9 +119,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 }
 
 /**
- * Merges the lists of backed-up paths and databases. A folder with a database may be empty in the backup, because a
- * dump is stored instead of its files. If the folder really is empty, the user still gets an alert about the missing
- * database.
+ * Merges the lists of backed-up paths and databases. A database is often stored as a dump instead of as files, so its
+ * folder is allowed to be empty in the backup. Missing databases have their own alert.
  */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)

@@ -56,8 +56,8 @@ const CLOCK_TOLERANCE_SECONDS = 60
 const MAX_NAMED_FILES = 500
 const MAX_OTHER_FILES = 100
 /**
- * If a folder has more dump files than this, they are tracked as one group, because each probably holds a single
- * database table.
+ * A folder with more dump files than this probably has one file per database table. Its files are then treated as a
+ * single dump.
  */
 const MAX_DUMPS_PER_FOLDER = 10
 
@@ -149,8 +149,8 @@ export function dumpComponents(
   }
 
   /**
-   * Checks possible database dumps for damage. A file that is still being written is ignored instead of reported as
-   * damaged, unless it is a known dump from earlier backups.
+   * Checks files that look like database dumps for damage. A new file that is still being written is skipped, because
+   * it may just be unfinished.
    */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
@@ -175,8 +175,8 @@ export function dumpComponents(
 
   /**
    * Finds database dumps that a pre-backup hook wrote outside the backed-up paths, probably by mistake.
-   * @param hasDump true if the backup does contain a dump. Other dumps are then probably temporary files, so only those
-   * reported before are returned.
+   * @param hasDump true if the backup already contains a dump. Newly found dumps are then ignored as likely temporary
+   * files.
    */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
@@ -243,8 +243,8 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
 }
 
 /**
- * Marks a dump file as required, so that its disappearance causes an alert. Used when the file is backed up directly,
- * not as part of a folder.
+ * Marks a database dump as required, so that an alert is sent if it disappears. Used when the dump file itself is
+ * listed as a path to back up.
  */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component

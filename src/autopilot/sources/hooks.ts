@@ -12,10 +12,9 @@ export const COMMAND_MS = 3_600_000
 const THAW_MS = 2 * 3_600_000
 
 /**
- * Runs the `pre` hook, freezes the service's files, and calls `read`. Then unfreezes them and runs the `post` hook,
- * even after a failure or Ctrl-C.
- * @param read receives the host's time at the start of `pre`, in seconds since 1970, or undefined if there is no such
- * hook
+ * Runs the `pre` hook, freezes the service's files, and calls `read`. Always unfreezes the files and runs the `post`
+ * hook afterwards, even after Ctrl-C.
+ * @param read receives the start time of the `pre` hook, if any, in seconds since 1970 on the host's clock
  */
 export function withHooks<T>(
   service: ServiceSettings,

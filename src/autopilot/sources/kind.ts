@@ -12,8 +12,7 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * The paths in the backup that are not restored; the user gets a warning instead. A path in `roots` is restored even
-   * if it is inside one of these.
+   * Paths in the backup that the restore skips with a warning. Subpaths that are listed in `roots` are still restored.
    */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
@@ -45,8 +44,8 @@ export interface ServiceFiles {
   /** Returns warnings about data of the service that its file backup may miss. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /**
-   * True if restic may read the service's files directly from disk instead of from a tar stream. This matters only for
-   * auto-detected paths: for those in `backup_paths`, it is always allowed.
+   * True if restic may read the service's auto-detected paths directly from disk, instead of through tar. Paths listed
+   * in `backup_paths` do not need this flag.
    */
   readonly allowsDirectRead?: boolean
   /**
@@ -78,9 +77,9 @@ export interface ServiceFiles {
    */
   describe?(service: ServiceSettings, programs: Programs): Async<ReadonlyMap<string, string>>
   /**
-   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. If a service
-   * type has this method, its `restorable` method is not used.
-   * @param storedPaths the paths that the backup lists as its contents
+   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. Takes precedence
+   * over the `restorable` method.
+   * @param storedPaths the backed-up paths
    */
   prepareRestore?(
     service: ServiceSettings,

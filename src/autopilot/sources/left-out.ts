@@ -50,8 +50,8 @@ export function leftOutComponents(
       !excluded.some((root) => isWithin(file, root))
     const hasListedPaths = service.paths.length > 0
 
-    // Look for old Docker volumes that still hold data. If a Compose project is removed and started again, it can get
-    // new, empty volumes.
+    // Recreating a Compose project can give it new, empty volumes. Find the previously backed-up volumes that were left
+    // behind with data in them.
     const former = previous
       .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
       .map(({name}) => name)

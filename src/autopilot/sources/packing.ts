@@ -16,8 +16,8 @@ import {tarStream} from './tar-stream.js'
 export interface Overlay {
   readonly folder: string
   /**
-   * The paths of the temporary files, as they will appear in the backup. Each is stored instead of the real file at
-   * that path, even if an exclude pattern matches. No path may lie inside another.
+   * The paths at which the temporary files appear in the backup, replacing any real files there. Exclude patterns do
+   * not apply to them. The paths must not be nested.
    */
   readonly paths: readonly string[]
   /**
@@ -36,8 +36,8 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 }
 
 /**
- * Returns the object through which a destination reads a service's files: as a tar stream or, where possible, one by
- * one. It supplies dumps or copies in place of live database files. This call itself reads nothing.
+ * Returns a `Payload` that reads a service's files on demand, for a backup. In the payload, dumps or copies take the
+ * place of live database files.
  */
 export function payloadOf(
   service: ServiceSettings,
@@ -55,8 +55,8 @@ export function payloadOf(
 
   const packed = {...originals, host: service.host, staged}
   const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
-  // Some backups store a temporary copy in place of a live file, such as a database. restic cannot make that
-  // substitution, so it must not read the files directly then. It can only add the top-level metadata folder.
+  // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
+  // database. So allow direct reading only if the backup has no temporary files other than its metadata.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
   const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
   return {

@@ -64,9 +64,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // Detect a path that is backed up only because a symbolic link points to it. If it is missing from a later
-      // backup, the link may just have changed, so no alert is needed. Lost files are still reported under the link's
-      // path.
+      // Some paths are backed up only because a symbolic link points to them. The user may point the link elsewhere, so
+      // such a path may disappear from later backups without an alert.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)

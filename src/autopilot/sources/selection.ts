@@ -21,8 +21,8 @@ if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f --
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
- * Path patterns for finding backup signing keys, which must stay out of backups. SSH hosts are searched too, in case
- * one is really this machine. Their pattern accepts any name for the config folder, because the name is unknown there.
+ * Path patterns that find backup signing keys, which must stay out of backups. The pattern for SSH hosts is broader,
+ * because the name of their config folder is unknown.
  */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
@@ -67,8 +67,8 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     // Always exclude the path of the backup signing key, even if no key exists there yet. Another service's backup may
     // create the key while this one runs.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
-    // Do not back up the autopilot's cache of remote files, which contains only placeholders filled with zeros. Exclude
-    // it on remote hosts too, because a "remote" host may really be this machine.
+    // Exclude the autopilot's own cache of remote files, which holds no real data. Do this on SSH hosts too, in case
+    // the SSH host is this machine.
     const mirrors = mirrorFolder(installation.cacheFolder)
     const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
     const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))

@@ -31,8 +31,8 @@ export function missingDisks(fstab: string, mounts: string): string[] {
 }
 
 /**
- * Most disks and network shares are recognized by their mount source, such as `/dev/sda1` or `nas:/data`. These
- * filesystems are recognized by type instead, because their source can be any name.
+ * Matches filesystem types that hold real data, even though their mount source may not look like a disk (`/dev/sda1`)
+ * or a share (`nas:/data`).
  */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
@@ -167,8 +167,8 @@ function mountTable(): string {
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
-  // Compare the network shares first, so that the second folder is accessed only if it is on the same share as the
-  // first. A different share might be unreachable, and any access to it would hang.
+  // Folders on different network shares cannot be the same. Rule that out before calling `stat`, which would hang on an
+  // unreachable share.
   return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
 }
 

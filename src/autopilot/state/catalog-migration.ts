@@ -4,8 +4,8 @@ const RECEIPT = `json_patch('{}', json_object(
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
 /**
- * SQL that converts a backup's old status columns to a list of verification results. An empty `trace` column meant
- * "modified since verification". Such a backup gets no results, so it is verified again.
+ * SQL that migrates a backup's old status columns to a list of verification results. A backup that changed after its
+ * last verification (`trace = ''`) gets an empty list, so it is verified again.
  */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(
@@ -15,8 +15,8 @@ const OBSERVATIONS = `case
     'kind', 'read', 'at', checked_at, 'sizeBytes', size_bytes, 'checksum', checksum, 'fingerprint', trace))) end`
 
 /**
- * SQL expression for where a migrated backup is stored. A Proxmox volume ID contains the storage name. Other backups
- * get the service's last known location, which the next scan corrects.
+ * SQL expression for the location of a backup in the old `backups` table. Uses the storage name in its Proxmox volume
+ * ID, or else guesses the service's last known backup location. The next scan corrects a wrong guess.
  */
 const ADDRESS = `case
   when id glob '*:backup/*' then 'storage ' || substr(id, 1, instr(id, ':') - 1)

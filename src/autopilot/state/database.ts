@@ -161,10 +161,10 @@ export class Database {
   ) {}
 
   /**
-   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite or the file is from a newer
-   * version, and otherwise with `unexpected`.
-   * @param onFallback if given, errors in opening or querying the file cause a switch to an in-memory database, instead
-   * of failing or throwing. Called once per outage.
+   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite or a newer homelab wrote the
+   * file. Other errors give `unexpected`.
+   * @param onFallback if given, an in-memory database takes over whenever the file becomes unusable, and this callback
+   * gets the reason
    */
   static open(
     folder: string,
@@ -410,8 +410,8 @@ function openEmpty(module: SqliteModule, outage: string): Connection {
 function openCopy(file: string, module: SqliteModule, outage: string): Connection {
   const {sqlite} = openEmpty(module, outage)
   salvage(sqlite, file, module, migrate)
-  // Drop unsent notifications from the in-memory copy of the database. If they were sent from here, the file on disk
-  // would still list them as unsent, and they would be sent twice.
+  // Remove unsent notifications from the in-memory copy of the database. They are still queued in the database file, so
+  // keeping both would send them twice.
   sqlite.exec('delete from outbox where sent_at is null')
   return {mode: 'copy', sqlite, outage, baseline: contentsOf(sqlite)}
 }

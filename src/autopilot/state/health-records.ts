@@ -7,8 +7,8 @@ const HOUR_MS = 3_600_000
 const RESULTS_MS = 48 * HOUR_MS
 const HOURS_MS = 90 * 24 * HOUR_MS
 /**
- * How long health check results may stay buffered in memory if they change nothing, in ms. This must be much shorter
- * than the age at which a result counts as outdated.
+ * Unchanged health check results are written to the database in batches, at this interval in ms. Keep it short, or the
+ * stored results will look outdated.
  */
 const BATCH_MS = 60_000
 /**
@@ -50,8 +50,8 @@ export class HealthRecords {
   last(): Map<string, Health> {
     const rows = this.database.cached(['health'], healthIn, 'select * from health')
     const latest = new Map(rows.map((health) => [health.name, health]))
-    // If another process has recorded a change of health in the meantime, that change takes precedence over this
-    // process's buffered check result.
+    // Use an unsaved health check result only if it agrees with the state in the database. If they differ, another
+    // process has recorded a change since.
     for (const {health} of this.#batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
     return latest
   }

@@ -55,7 +55,7 @@ export interface Subject {
   readonly file: string
   /** The name of the affected service or other item, as shown in alerts. */
   readonly name: string
-  /** The state changes of this alert subject, such as a service going down or recovering, oldest first. */
+  /** The history of the problem, oldest first. For example: went down, recovered, went down again. */
   readonly turns: readonly SubjectChange[]
 }
 
@@ -81,10 +81,7 @@ export class Messages {
     return row && subjectOf(row)
   }
 
-  /**
-   * Returns the alert subjects (such as `health web`) that may need more notifications, such as one saying that the
-   * problem is over.
-   */
+  /** Returns the problems that may still need a notification, such as a "resolved" message. */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
     return this.database.all(sql, file).map((row) => subjectOf(row))
@@ -109,8 +106,8 @@ export class Messages {
   }
 
   /**
-   * Saves the alert history of a subject, such as a service's health.
-   * @param isSettled true if no channel needs any further notification about the subject
+   * Saves the alert history of one problem, such as an outage of the service `web`.
+   * @param isSettled true if no notifications about it remain to be sent
    */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))

@@ -160,9 +160,8 @@ export class AutopilotState {
   }
 
   /**
-   * True if this autopilot performed the run, rather than another one that uses the same backup storage. The run is
-   * looked up in the state database. A run older than every recorded run also counts, because the database may have
-   * been lost and recreated.
+   * True if this installation performed the run, and not another one that shares the backup storage. The state database
+   * may have been recreated, so runs from before its first record are assumed to be ours.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -274,8 +273,8 @@ export class AutopilotState {
   }
 
   /**
-   * Returns how many times a kind of job has run, and which of those runs included each service. Runs are numbered from
-   * 0.
+   * Counts the runs of one kind of job. `of` lists the runs that included each service: `[0, 2]` means the first and
+   * the third run.
    */
   rounds(kind: RunKind): {readonly count: number; readonly of: ReadonlyMap<string, readonly number[]>} {
     const sql = `select service, dense_rank() over (order by run) - 1 as round
@@ -345,10 +344,9 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the services that may be down on purpose, because they are being updated, rolled back, upgraded or restored
-   * in place.
-   * @param interruptible services that a backup may pause or stop. These are also returned while they are being backed
-   * up.
+   * Returns the services that may be down on purpose, because of a running update, rollback, upgrade or in-place
+   * restore.
+   * @param interruptible the services that may also be down during their backup
    */
   updating(interruptible: readonly string[] = []): Set<string> {
     const rows = this.database.all(

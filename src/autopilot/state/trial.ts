@@ -7,8 +7,8 @@ const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.r
 interface ConfigFile {
   readonly file: string
   /**
-   * Names of the services that are not Proxmox guests. They are never simulated, so their records are kept when the
-   * simulator's records are deleted.
+   * Names of the services that are not Proxmox guests. Their history is real even if the cluster is simulated, so it is
+   * kept when the user switches to a real cluster.
    */
   readonly onHosts: readonly string[]
 }
@@ -60,7 +60,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Delete the records of the simulator's guests. While the simulator is in use, any real guests from before are marked
-  // as gone, so keep records with that mark.
+  // Delete the records of the simulated guests. Keep those marked `isGone`: they may be real guests, which seemed to
+  // disappear when the user switched to the simulator.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

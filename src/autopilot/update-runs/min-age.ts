@@ -41,8 +41,8 @@ export function findUpdates(
 }
 
 /**
- * Forgets when the installed updates were first seen. An update script might report a future update with the same
- * description. That update would otherwise inherit the old date, and skip the `min_age` waiting period.
+ * Deletes the "first seen" dates of updates that are now installed. Otherwise, a future update with the same
+ * description would look old, and skip the `min_age` waiting period.
  */
 export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
   const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))

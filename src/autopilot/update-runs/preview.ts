@@ -14,8 +14,8 @@ export interface UpdatePreview {
   readonly backupTo?: string | false
   readonly minAgeSeconds: number
   /**
-   * The updates that the last check found. A dry run does not check again, because that would download images and
-   * package lists.
+   * The available updates, as last recorded. A dry run does not refresh this list, because that would download images
+   * and package lists.
    */
   readonly updates: readonly AvailableUpdate[]
 }

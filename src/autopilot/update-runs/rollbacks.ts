@@ -42,8 +42,8 @@ export interface RollbackOptions extends RunOptions {
 }
 
 /**
- * Failure kinds that mean a rollback never got as far as starting the old version. That version might still work with
- * the current data, so the pre-update backup is not restored.
+ * The kinds of rollback failures that occur before the old version is started. They do not suggest a problem with the
+ * service's data, so they are no reason to restore a backup.
  */
 const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'conflict',

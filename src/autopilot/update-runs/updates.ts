@@ -294,8 +294,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Collect warnings about the skipped updates that the install step will not report. With `min_age` set, that is
-    // nearly all of them, because the step sees only the updates to install.
+    // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
+    // which updates were skipped.
     const warnings = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )

@@ -1,9 +1,8 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 
 /**
- * Marks updates as `waiting` if they were first seen less than `min_age` ago. Also returns the first-seen time of each
- * version, for the next check. Versions that are no longer offered are forgotten, but only if all package sources were
- * reachable.
+ * Marks updates as `waiting` if they were first seen less than `min_age` ago. Also returns when each version was first
+ * seen, to be saved for the next check.
  */
 export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')
@@ -29,8 +28,8 @@ export function applyMinAgeToAll(found: readonly AvailableUpdate[], rule: AgeRul
 }
 
 /**
- * Postpones updates that cannot be installed without others that are still too new (the `min_age` setting). They wait
- * until every update is old enough.
+ * The `min_age` setting holds back updates that are too new. This postpones the updates that depend on them too, until
+ * all are old enough.
  * @param isBlocked selects the updates to postpone
  */
 export function delayOthers(

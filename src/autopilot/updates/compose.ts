@@ -76,8 +76,8 @@ class ComposeStack implements Stack {
     }
     const containers = await this.containers()
     if (containers.isErr()) return err(containers.error)
-    // Stopped services in a Compose profile normally stay stopped. Include them in `compose up` only if their container
-    // has the wrong image, for example after a failed update.
+    // A failed update can leave a container with the wrong image. Recreate that container even if it belongs to a
+    // Compose profile that is not running.
     const isOutdated = ({image = '', name: key}: ComposeService): boolean =>
       containers.value.some(
         (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
@@ -92,8 +92,8 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // `compose up` can fail if a container still uses the network of a deleted one. Such containers have just been
-      // recreated, so retry it if it failed.
+      // `compose up` may have failed because containers were attached to the network of a deleted container. That is
+      // fixed now, so try again.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -2,9 +2,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import type {AvailableUpdate} from '../settings/update.js'
 
-/**
- * True if the autopilot would install this update. Half-installed packages count too, because updating repairs them.
- */
+/** True for a regular update, and for a half-installed package whose installation needs to be finished. */
 export function isInstallable({state}: AvailableUpdate): boolean {
   return state === undefined || state === 'half-installed'
 }

@@ -34,8 +34,8 @@ const ERROR_MARK = /^[\u2716\u2717]/
 const NEW_VERSION = /Update available: (.+) (\S+) (?:\u2192|->) (\S+)$/
 
 /**
- * Interprets the exit code and output of the community scripts' update command. Fails with `task-failed`, including for
- * two failures that exit with 0: a script that could not be downloaded, and an error message followed by a bare `exit`.
+ * Parses the result of an update by the Proxmox community scripts. They can exit with 0 after an error, such as a
+ * failed download, so their output is checked too. Fails with `task-failed`.
  */
 export function readHelperResult(code: string, log: string): Result<Applied, Failure> {
   const lines = trimmedLines(stripVTControlCharacters(log.replaceAll('\r', '\n'))).map((line) =>

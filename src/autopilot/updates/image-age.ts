@@ -27,8 +27,8 @@ export function describeImage({name, newest, old}: ChangedImage, versions: Image
 export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
   const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
 
-  // Treat images with the same old and new version as one release, such as Immich's server and its machine learning
-  // service.
+  // Images that make the same version change, such as 1.2 to 1.3, should be updated together. Immich's server and
+  // machine learning images are an example.
   const releaseOf = (image: ChangedImage, {version: id}: Sighting): string => {
     const {available, installed} = describeImage({...image, newest: id}, versions)
     return `${installed} ${available}`
@@ -60,12 +60,12 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // If no update check has ever seen the running image, the user must have installed it by hand. Offer only the newest
-  // image then, because any other could be a downgrade.
+  // If the running image is not in the recorded version history, we cannot tell which versions are newer. Offer only
+  // the latest one, to avoid a downgrade.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
-  // If the registry has moved an image tag back to an earlier image, treat the images published in between as
-  // withdrawn.
+  // A publisher can withdraw an image by moving the tag back, e.g. from v3 to v2. Do not offer v3 as an update in that
+  // case.
   return known < 0 ? [...later, {name, version: newest, firstSeen: rule.now}] : later.slice(0, known + 1)
 }
 

@@ -46,8 +46,8 @@ const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
 /**
- * Shell script that tags each given Docker image as `$1:ID`, and removes all other `$1:*` tags. Docker deletes any
- * image that is left without a tag.
+ * Shell script that keeps only the given Docker images under the image name $1. It tags each as `$1:ID`, and runs
+ * `docker image rm` on all other tags of that name.
  */
 const KEEP_ONLY = `repository=$1; shift
 for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
@@ -75,16 +75,16 @@ export interface Stack {
   /** The hint to show if an image cannot be pulled. */
   readonly pullHint: string
   /**
-   * Returns the definitions of the containers that are updated together. If called for an update or rollback, fails
-   * with `conflict` if recreating the containers would lose data.
+   * Returns the definitions of the containers that are updated together. If `change` is given, also checks that
+   * recreating them loses no data, and fails with `conflict` otherwise.
    */
   read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
   /** Returns the existing containers, each with the name of its service. */
   containers(): Promise<Result<readonly Container[], Failure>>
   /**
    * Recreates the containers whose image has changed, and starts all containers.
-   * @param images maps each image name to the ID that it already points to
-   * @param areNewest true if the registries have no newer images, so that pulling again is harmless
+   * @param images the image ID to run for each image name. The caller has already tagged these images.
+   * @param areNewest true if these are the newest images, so that pulling again is harmless
    */
   start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
 }
@@ -136,8 +136,8 @@ export class ImageUpdates implements Updater {
     const versions = await this.#versions([...existing.value.values(), ...current])
     if (versions.isErr()) return err(versions.error)
     const {sightings, updates} = ageImages(this.#changed, versions.value, rule)
-    // Tag the pulled images that are still too new to install (`min_age`). Without a tag, they would be deleted as soon
-    // as a newer image is pulled.
+    // A pulled image may have to wait for `min_age` before it is installed. Give it its own tag, so that it is not
+    // deleted if a newer image is pulled in the meantime.
     const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
     const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
     return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))

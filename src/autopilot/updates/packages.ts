@@ -162,8 +162,8 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
-    // apk cannot be told which versions to install, so all updates wait until the newest one has reached `min_age`. Do
-    // not refresh the package index now, because that could add even newer versions.
+    // apk always installs the newest versions in its package index. Do not refresh the index now, or apk could install
+    // versions that are younger than `min_age`.
     limit: () => `look() {
   echo '== updates'
   apk version -l '<' 2>&1

@@ -7,13 +7,13 @@ import {tallyTrees} from './trees.js'
 import {holdOf} from './wording.js'
 
 /**
- * Maximum number of old backups that a service keeps as references for detecting gradual file loss. Each one takes
- * extra space at every destination.
+ * To detect gradual file loss, a few old backups are kept for comparison. This is the limit per service, because each
+ * takes space at every destination.
  */
 const MAX_BASELINES = 2
 /**
- * When files disappear a few at a time, an older backup is kept to measure the total loss. If that backup reaches this
- * age without an alert, the deletions are considered normal.
+ * How long an old backup is kept for comparison when files seem to be disappearing gradually. If the loss is still too
+ * small for an alert by then, it is considered normal.
  */
 const MAX_AGE_MS = 60 * DAY_MS
 /**
@@ -35,11 +35,13 @@ export interface BaselineHistory {
    * when the loss last grew.
    */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
-  /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
+  /**
+   * Hashed paths of recently edited files. They are remembered so that a file that is edited daily does not look like
+   * gradual data loss.
+   */
   readonly edited?: readonly string[]
   /**
-   * The number of distinct files that were overwritten over a series of consecutive backups. A backup without
-   * overwritten files resets the count.
+   * A running total of overwritten files across backups. It resets to 0 when a backup finds no newly overwritten files.
    */
   readonly editStreak?: number
 }
@@ -49,8 +51,8 @@ interface BaselineInput {
   readonly now: number
   readonly previous: Hold | undefined
   /**
-   * The result of comparing the new backup with each earlier one, by the earlier one's run ID. Omits lost files that
-   * are ignored, routinely deleted or already reported.
+   * The file losses that might need an alert, keyed by the run ID of the earlier backup that had the files. Excludes
+   * ignored, routine and already reported losses.
    */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
@@ -74,8 +76,8 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // Gradual file loss is detected by comparing with older reference backups, which expire after 60 days. A loss that
-  // starts now may take weeks to reach the alert threshold, so it needs a reference backup that is under 30 days old.
+  // Gradual file loss is detected by comparing with an older backup, which is used for up to 60 days. A new loss may
+  // take weeks to show, so rely only on backups that have at least 30 of those days left.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
@@ -98,9 +100,9 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 }
 
 /**
- * Tracks gradual data loss, measured against an older backup (`baseline`). Returns the updated amount. Returns
- * undefined to stop tracking if the data is back, the loss has stopped growing, or `baseline` is too old.
- * @param measured the number of lost files or bytes; undefined if the backups could not be compared
+ * Updates the record of how much data has been lost since an older backup, `baseline`. Returns undefined when tracking
+ * should end: the data is back, the loss has stopped growing, or that backup is too old.
+ * @param measured the number of lost files or bytes, or undefined if unknown
  */
 export function continuedBaseline(
   {progress}: BaselineHistory,
@@ -116,8 +118,8 @@ export function continuedBaseline(
 }
 
 /**
- * True if a directory might be losing files gradually. The threshold is about 1% of its files since the previous
- * backup, which would add up to a large loss over 60 daily backups.
+ * True if a directory has lost about 1% or more of its files since the previous backup. Repeated daily, such small
+ * losses add up to a large one.
  */
 function mayBeSlowLoss(previous: IndexedBackup, losses: RowSelection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false

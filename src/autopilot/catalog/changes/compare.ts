@@ -50,10 +50,9 @@ export function contains(backup: IndexedBackup, file: FileEntry): boolean {
 }
 
 /**
- * Compares two backups, and lists the files whose contents are only in the earlier one. A moved file does not count as
- * lost.
- * @param modified the paths whose contents have changed, used if the backups have no checksums. By default, changes are
- * detected by size and modification time.
+ * Compares two backups, and lists the files that were deleted or overwritten in between. Moved files do not count.
+ * @param modified the paths of changed files, for backups without checksums. If omitted, sizes and modification times
+ * are compared.
  */
 export function compare(
   earlier: IndexedBackup,
@@ -95,14 +94,14 @@ function withoutMoved(
   // rename a file, whereas ransomware changes it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
-  // A file with the size and modification time of a lost file normally counts as that file, moved. But ransomware can
-  // preserve both. So distrust the match if x.jpg was rewritten in place, or became x.jpg.locked.
+  // Moved files are recognized by their size and modification time, but ransomware can preserve both. So it does not
+  // count as a move if x.jpg was overwritten or became x.jpg.locked.
   const mayBeEncrypted = (file: FileEntry): boolean => {
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  // To detect moved files, match the new files against those that disappeared. A Bloom filter first rules out most new
-  // files that have no match, which saves memory if every file has changed.
+  // Detect moved files by matching new files with deleted ones. To save memory, a Bloom filter first discards new files
+  // that cannot match.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
@@ -118,7 +117,10 @@ function withoutMoved(
   })
 }
 
-/** Returns a Bloom filter for the lookup keys of the given files. Its false positive rate is about one in eight. */
+/**
+ * Returns a function that tests whether any of the files has a given key. It uses a Bloom filter, so about one in eight
+ * absent keys is reported as present.
+ */
 function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
   function slotOf(key: string): number {
@@ -144,9 +146,9 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // New contents with the same modification time normally mean corruption. But a file that was in use during the
-  // earlier backup may have been written twice in one second. If the host's clock is off, such a file can still cause
-  // one false alert.
+  // Changed contents with an unchanged modification time normally mean corruption. Files that were in use during the
+  // earlier backup are an exception: two writes within one second get the same timestamp. This test relies on the
+  // host's clock being correct.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The backup of an SQLite database includes the changes in its write-ahead log. So its contents can change although
   // the database file's modification time stays the same.

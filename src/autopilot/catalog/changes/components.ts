@@ -80,8 +80,8 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // The folder was reported as empty, and now has files again. Its disk may still be unmounted, with a few new files
-  // written to the bare mount point. So check whether most of the old files are still missing.
+  // A folder that was reported as empty has files again. These may be just a few new files, written while its disk is
+  // unmounted. Keep the problem open if most of the old files are still missing.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }
@@ -178,8 +178,7 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
   if (previous === undefined || inherited.length > 0) return inherited
   const before = earlierComponent(name, context)
-  // Old versions of homelab did not always record what a backup contains. They listed only the excluded disks for a
-  // guest, and nothing for a restic backup.
+  // If an old homelab version made the previous backup, there may be no record of which disks or paths it contains.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined

@@ -9,8 +9,8 @@ import {criticalFileLosses} from './vital.js'
 import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
 /**
- * An alert about lost files protects the backups that still contain those files from deletion. Once it protects this
- * many, the next loss gets a new alert.
+ * The maximum number of backups that one "lost files" alert can protect from pruning. If more need protection, a new
+ * alert is opened.
  */
 const MAX_HOLDS = 4
 
@@ -145,16 +145,16 @@ function areSiblingsDisappearing(
 }
 
 /**
- * True if a file was overwritten more than once, and this is one of the later edits. Only the backup with the original
- * version needs protection from pruning.
+ * True if an older backup (`held`) already preserves an overwritten file. The newer backup (`other`) then need not be
+ * kept for that file.
  */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
 }
 
 /**
- * Adds a report of lost files to the unresolved problems. If the directory already has such a report, extends that one
- * instead, so that it also protects the new report's backup from pruning.
+ * Adds a report of lost files to the unresolved problems. If the same directory was already reported, the two reports
+ * are merged.
  */
 function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
   const {kind, subject, holds: added = []} = draft
@@ -171,8 +171,8 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 }
 
 /**
- * Updates the file count in a report of lost files. The files may be spread over several old backups. The report uses
- * the count from the backup that has the most of them, and lists that backup first.
+ * Updates the file count in a report of lost files. It counts against whichever older backup has the most of those
+ * files, and lists that backup first.
  */
 function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding

@@ -28,7 +28,7 @@ interface Page {
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** Maps each path ID to the row number of that file's newest metadata. */
+  /** For each file in `#paths`, the number of the row that holds its newest metadata. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -55,8 +55,8 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // If an identical row is already stored for this file, return that row to save memory. The duplicate that was just
-    // written is not counted, so the next call overwrites it.
+    // If the file's metadata is unchanged, reuse its existing row to save memory. The next call overwrites the unused
+    // new row.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row
@@ -153,7 +153,7 @@ function numberAt({view}: Page, offset: number): number | undefined {
 
 function writeChecksum(bytes: Buffer, offset: number, checksum: string): void {
   if (bytes.write(checksum, offset, CHECKSUM_BYTES, 'hex') === CHECKSUM_BYTES) return
-  // If a file's checksum is not valid hex, store a hash of its text instead. Different invalid checksums then still
-  // compare as different.
+  // The checksum is malformed, so it cannot be decoded as hex. Store a hash of the string instead, which works equally
+  // well for comparisons.
   createHash('sha256').update(checksum).digest().copy(bytes, offset, 0, CHECKSUM_BYTES)
 }

@@ -3,8 +3,8 @@ import {FileStore} from './file-store.js'
 import {RowSelection} from './selection.js'
 
 /**
- * The file list of a backup, stored compactly to save memory. Iteration yields entries of all types. The other methods
- * see only regular files and hard links, and use the later entry if a path is listed twice.
+ * The file list of a backup, stored compactly to save memory. Lookups find only regular files and hard links, while
+ * iteration yields every entry. If a path is listed twice, lookups return the later entry.
  */
 export class FileTable implements Iterable<FileEntry> {
   #rows: Int32Array
@@ -24,8 +24,8 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Builds a `FileTable` that keeps its entries in `store`. If `entries` is already a `FileTable` that uses `store`,
-   * returns it unchanged.
+   * Converts a list of files to a `FileTable`, unless it already is one with the right store.
+   * @param store holds the file metadata, and can be shared by several tables
    */
   static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
@@ -66,9 +66,10 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Returns the files whose entries differ in another file list, filtered by `isChanged`.
-   * @param other the list to compare with; it must use the same `FileStore`
-   * @param suspects paths to pass to `isChanged` even if their entries are identical
+   * Returns the files that `isChanged` reports as changed between two file lists. Files with identical metadata in both
+   * lists are skipped.
+   * @param other the second list; it must use the same `FileStore`
+   * @param suspects paths that are never skipped
    */
   changedFrom(
     other: FileTable,

@@ -16,19 +16,19 @@ const MAX_REWRITTEN_FILES = 200
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
   /**
-   * The run ID of the last backup that was counted in the statistics on deleted files. This prevents counting a backup
-   * twice.
+   * The run ID of the last backup that updated the file deletion statistics. It keeps the same deletions from being
+   * counted twice.
    */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
   /**
-   * Directories in which the user has acknowledged a file loss. To avoid reporting that loss again, a directory is not
-   * compared with backups from before the given `time`.
+   * Directories whose lost files the user has acknowledged. Backups from before `time` are ignored for each directory,
+   * so that the same loss is not reported twice.
    */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
   /**
-   * A file whose contents change while its mtime stays the same may be corrupt. This lists such files, as hashes of
-   * their paths. A second change of this kind is assumed to come from a program.
+   * Path hashes of files already reported as possibly corrupt, because their contents changed but their mtime did not.
+   * If that happens to a file again, it counts as a normal edit.
    */
   readonly rewritten?: readonly string[]
   /**
@@ -46,8 +46,8 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly history: FileHistory
   readonly findings: readonly Finding[]
   /**
-   * The alerts about a whole disk, volume or backed-up path. They already cover the files in it, so those are not
-   * reported as lost again.
+   * Problems that affect a whole disk, volume or backed-up path. If a disk is reported as missing, for example, its
+   * files need no separate alert.
    */
   readonly componentFindings: readonly FindingDraft[]
 }
@@ -121,9 +121,8 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
 }
 
 /**
- * Reclassifies a seemingly corrupted file as edited if the same file has looked corrupted before. A file looks
- * corrupted when its contents change but its modification time does not. If that happens repeatedly, the likely cause
- * is a program that preserves the time.
+ * Some programs edit a file without updating its modification time, which looks like corruption. If this has happened
+ * to the same file before, treats the change as an ordinary edit.
  */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
   if (rewritten.size === 0) return comparison
@@ -178,9 +177,8 @@ function referenceBackups({previous, history, findings, componentFindings}: File
  */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // Acknowledging an alert normally tells the autopilot that files were deleted on purpose. This does not apply to an
-  // alert about a faulty disk, path or database. Such a fault can last a long time, and files lost in the meantime must
-  // still be reported.
+  // If the user acknowledges an alert about lost files, treat the loss as intended. Do not do so for faults such as an
+  // unmounted disk, because that would hide files that were lost during the fault.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -204,8 +202,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // The lost files seem to be back, but only their sizes and times could be compared. Some damage changes neither. So
-  // trust this result only if the same comparison did detect the loss in the previous backup.
+  // Without checksums, the lost files may only look restored, because some damage keeps a file's size and time. Count
+  // them as restored only if the previous backup still showed them as missing or changed.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

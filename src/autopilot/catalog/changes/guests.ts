@@ -76,8 +76,8 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
     return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
   }
 
-  // A slightly smaller guest backup may be the start of gradual data loss, so keep an earlier, larger one for
-  // comparison. If the size has already caused an alert that is still open, one is being kept anyway.
+  // A slightly smaller backup may be the start of gradual data loss, so keep an earlier, larger backup to compare with.
+  // Skip this while a size alert is open, because the alert already protects such a backup.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
     // Count the loss as growing only when the backup size reaches a new low. A size that merely goes up and down is not

@@ -49,11 +49,11 @@ export function shortHash(text: string): string {
 const JOURNAL = /-(?:journal|shm|wal)$/
 
 /**
- * Returns a predicate that matches the paths to ignore when comparing two backups: SQLite journal files, directories
- * with a `CACHEDIR.TAG` file, and matches of `patterns`.
- * @param patterns absolute paths, or names that match at any depth; `*` and `?` match within one name
- * @param previous the files of the previous backup. Only its `CACHEDIR.TAG` files count, so that adding a tag cannot
- * hide lost files.
+ * Returns a predicate for paths to ignore when comparing backups: SQLite journals, cache directories (marked by
+ * `CACHEDIR.TAG`), and matches of `patterns`.
+ * @param patterns globs for absolute paths, or for names at any depth
+ * @param previous the files of the previous backup. Cache directories are taken from this list, so that a new
+ * `CACHEDIR.TAG` cannot hide lost files.
  */
 export function volatileTest(patterns: readonly string[], previous: Iterable<FileEntry>): (path: string) => boolean {
   const tagged = new Set<string>()

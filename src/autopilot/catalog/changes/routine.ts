@@ -6,13 +6,13 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * The threshold for treating a group of files as a cache, where deletions are routine. With 1.5, a group that never had
- * more than 100 files at once qualifies after 150 deletions.
+ * A group of files counts as a cache once its total deletions reach this multiple of its peak file count. Example: 150
+ * deletions in a folder that never held more than 100 files.
  */
 const ROUTINE_TURNOVER = 1.5
 /**
- * Limits how many deleted files count as routine, for example in a cache folder. The limit is this factor times the
- * most deletions seen there between two backups.
+ * Even in a cache folder, an unusually large deletion is not routine. With a factor of 3, a folder that has lost at
+ * most 100 files between backups so far may lose up to 300.
  */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
@@ -26,28 +26,28 @@ const MAX_GROUPS = 1000
 export interface Turnover {
   readonly group: string
   readonly lost: number
-  /** The highest number of files that disappeared from this group of similar files between two consecutive backups. */
+  /** The largest number of files lost from one backup to the next. */
   readonly burst: number
-  /** The largest size that this group of files has reached, as a file count. */
+  /** The highest number of files that this group of similar files has recently contained. */
   readonly peak: number
 }
 
 /**
- * A directory that has caused an alert about lost files, such as a download folder. The autopilot tracks the files
- * added since that alert, to learn whether deletions in this directory are routine.
+ * A directory for which lost files were reported. The autopilot watches whether new files there keep being deleted too.
+ * If so, deletions there are normal, as in a download folder.
  */
 export interface ReportedTree {
   readonly path: string
   /**
-   * Files modified after this time (seconds since 1970) might be temporary. It is set when the directory first loses
-   * files, to the modification time of the newest file that survived.
+   * The modification time of the newest file that was left after this directory first lost files, in seconds since
+   * 1970. Newer files might be temporary.
    */
   readonly stableUntil: number
 }
 
 /**
- * Assigns a file to groups of similar files. Files are similar if they have the same type and directory. Numbers in
- * directory names are ignored.
+ * Returns the keys under which a file is counted in deletion statistics. Files with the same directory and extension
+ * share a key. Numbers in directory names are ignored.
  */
 export type Grouping = (file: FileEntry, isGone: boolean) => string[]
 
@@ -85,8 +85,8 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Find the groups of files that are deleted so often that they may be caches. If there are none, the slow counting of
-  // files can be skipped.
+  // Files that are deleted very often may belong to a cache. Counting files is slow, so do it only if there are such
+  // candidates.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -119,7 +119,7 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
 }
 
 /**
- * Updates the statistics on routine deletions with the files that have disappeared since the previous backup.
+ * Adds the latest backup's lost files to the statistics that tell routine deletions from data loss.
  * @param elapsedMs the time since the previous backup
  */
 export function recordTurnover(

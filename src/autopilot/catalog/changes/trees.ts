@@ -10,8 +10,8 @@ import {parentOf} from './paths.js'
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
 /**
- * Once a directory has lost this many files, the threshold for a data loss alert drops from a third of its files to a
- * quarter.
+ * A directory normally triggers a data loss alert when it loses a third of its files. If it loses at least this many
+ * files, a quarter is enough.
  */
 const MANY_FILES = 25
 /** If more than this many subdirectories have lost many files, their parent directory is reported instead. */
@@ -26,8 +26,8 @@ export interface Tally {
 }
 
 /**
- * A directory in a backup. It counts the files below it, and how many of them were later deleted, truncated or
- * overwritten. A critical file, such as a database, gets its own tree node.
+ * A directory in a backup, with counts of its total and lost files, including subdirectories. A critical file, such as
+ * a database, is counted separately as if it were a directory.
  */
 export interface Tree extends Tally {
   readonly name: string
@@ -92,8 +92,8 @@ function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
   for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
   if (below.length === 0) return tree.isVital || isLargeLoss(rest)
   if (rest.total === 0) return below.length > 1
-  // When files disappear all over a media library, its folders reach the alert threshold one after another. Report
-  // their parent folder once, instead of each folder in turn.
+  // If files are also disappearing from the rest of this folder, report the whole folder now. Otherwise, each subfolder
+  // would soon trigger its own alert.
   const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
   return isSpreading || rest.gone * 2 > rest.total
 }

@@ -13,11 +13,11 @@ const MIN_DATABASE_BYTES = 1024
 const MAX_SMALL_COMPONENT_FILES = 10
 
 /**
- * Returns the lost paths that are important enough to report on their own:
- * - main database files
- * - small folders that lost most of their files
- * - a file that held most of a small folder's data
- * @param files the files of the earlier backup that are being checked
+ * Returns the paths whose loss deserves an alert even if few files are affected:
+ * - a database's main file
+ * - a small folder that lost most of its files
+ * - a file that made up most of a small folder's size
+ * @param files the earlier backup's files
  * @param roots the backed-up paths of the service
  */
 export function criticalFileLosses(
@@ -27,8 +27,7 @@ export function criticalFileLosses(
 ): Set<string> {
   const vital = new Set<string>()
   if (!losses.some((loss) => isGone(loss))) return vital
-  // Checking whether a new file has replaced a deleted one is slow. So do it only for important files: databases, and
-  // files in backed-up folders with few files.
+  // Searching for a deleted file's replacement is slow, so do it only for databases and for files in small folders.
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
     .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)

@@ -10,15 +10,15 @@ import {quoted, unchangedDraft} from './wording.js'
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
 /**
- * Each new kind of backup warning opens a notice and sends an alert, up to this many notices per service. After that,
- * warnings are added to the newest notice, so that the user is not alerted every night.
+ * Maximum number of open alerts about backup warnings per service. Further warnings are merged into the newest alert,
+ * so that the user does not get a new one every night.
  */
 const MAX_FINDINGS = 5
 
 export interface SeenWarning {
   /** Hash of the warning's text with paths and numbers removed, so that similar warnings get the same hash. */
   readonly class: string
-  /** Links this warning to the `Finding` that reported it to the user. Both have the same `subject`. */
+  /** Identifies the problem report (`Finding`) that told the user about this warning. */
   readonly subject: string
   readonly seenAt: number
 }

@@ -28,7 +28,7 @@ export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
 
-/** Returns the path that a data loss report is about, by removing the run ID that `subjectSince` has appended. */
+/** Extracts the path from the subject of a data loss report. The subject is a path, optionally followed by a run ID. */
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
@@ -38,7 +38,10 @@ export function isOpen(finding: Finding): boolean {
   return finding.acknowledgedAt === undefined
 }
 
-/** Copies an existing backup problem so that a check can report it again. This keeps the problem open and unchanged. */
+/**
+ * Returns an existing backup problem as a new report with the same details. Reporting it again keeps it from being
+ * marked as resolved.
+ */
 export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}
 }

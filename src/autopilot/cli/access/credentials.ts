@@ -64,8 +64,9 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Users' scripts call
-    // these URLs, so they must survive an upgrade. An old installation is recognized by its missing metrics token.
+    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after
+    // an upgrade, because users' scripts call them. Those versions had no metrics token, which is how an upgrade is
+    // detected.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {

@@ -125,10 +125,12 @@ export async function sharedDiskWarning(
 }
 
 /**
- * Checks that backup copies can be stored at a destination. Unless the autopilot was opened read-only, also prepares
- * it: writes an ID file to the disk and creates the restic repository. Fails with `not-found` for a missing folder or
- * storage, with `permission` for a read-only folder, and with `refused` for a disk that is not mounted. Passes on
- * the failures of `checkSeparate` and restic.
+ * Checks that a destination can store backup copies, and initializes it unless the autopilot is in read-only mode.
+ * Fails with:
+ * - `not-found` if the folder or storage is missing
+ * - `permission` if the folder is read-only
+ * - `refused` if the disk is not mounted
+ * - the failures of `checkSeparate` and restic
  */
 export function prepareDestination(autopilot: Autopilot, destination: DestinationSettings): Async<void> {
   const {backup} = destination
@@ -189,8 +191,8 @@ export function testCopy(
 ): Async<string> {
   const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
   return safeTry(async function* () {
-    // Check that this machine can read the guest backups that it will copy. Skip this if the autopilot runs in its own
-    // container, which uses its own SSH key from `autopilot deploy`.
+    // Check that this machine can read the guest backups that are to be copied. That is irrelevant if the autopilot is
+    // deployed in a container, because the container makes the copies.
     if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
     yield* prepareDestination(autopilot, destination)
     const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined

@@ -12,7 +12,7 @@ import {checkWritable, localPath} from './folders.js'
 
 export const PUBLIC_NTFY = 'https://ntfy.sh'
 
-/** Makes a prompt accept free text. By default, it would offer the shell completion values as choices. */
+/** Makes a prompt ask for free text instead of showing a list of choices. */
 export const typedAnswer = {choices: () => []}
 
 /** Drops the prompts whose answers were already given on the command line. */

@@ -51,8 +51,8 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
     if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
-    // Always require the flag that is named after the type, such as `--command` for a `command` health check. It is
-    // optional in the schema only because the config file accepts an alias (`script`).
+    // A `command` health check always needs `--command`, and likewise for other types. The schema marks that key as
+    // optional only because config files may call it `script` instead.
     const isRequired = inner === setting || key === type
     return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
   })

@@ -32,9 +32,9 @@ interface Granted {
 }
 
 /**
- * Manages the user, roles, pools and API tokens of deployed autopilots. The cluster's ACL is the only record of the
- * granted access. Each token is privilege-separated and has its own ACL entries. A token cannot exceed its user's
- * privileges, so the user gets the privileges of all tokens combined.
+ * Manages the Proxmox user, roles, pools and API tokens of deployed autopilots. Each autopilot has a token with its own
+ * privileges. All tokens belong to one user, who needs all those privileges, because a token cannot have more than its
+ * user.
  */
 export class DeployedAccess extends Service {
   private readonly entries = this.pve.service(EntryService)
@@ -91,8 +91,8 @@ export class DeployedAccess extends Service {
   }
 
   /**
-   * Deletes the API token and privileges of an autopilot container, and the ACL entry that identifies it. If this was
-   * the last token, also deletes the autopilot's Proxmox user, roles and empty pools.
+   * Removes an autopilot container's API token, privileges and ACL entries from the cluster. If no other autopilot has
+   * a token, also deletes their shared Proxmox user, roles and empty pools.
    */
   forget(container: string, options: WaitOptions): Async<void> {
     return this.grant(container, new Map(), options)
@@ -154,8 +154,8 @@ export class DeployedAccess extends Service {
 }
 
 /**
- * Derives a Proxmox role's name from its privileges. An autopilot that needs different privileges therefore gets a
- * different role, and never modifies a role that another autopilot uses.
+ * Returns a Proxmox role name that is unique to this list of privileges. Several autopilots can then share a cluster
+ * without overwriting each other's roles.
  */
 function roleOf(privileges: readonly string[]): string {
   const list = privileges.join(',')

@@ -54,8 +54,7 @@ export function planContainer(
     const chosen = {...usual, ...flags, description}
     const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
     if (existing !== undefined) {
-      // Accept an existing container even if its settings differ from the flags, because the flags apply only to the
-      // first deployment.
+      // The command-line flags only configure a new container, so do not require an existing container to match them.
       const expected = {...creations.expected(order!.request), settings: undefined}
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({

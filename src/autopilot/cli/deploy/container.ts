@@ -93,7 +93,7 @@ export class DeployedContainer {
     )
   }
 
-  /** Replaces the config folder in the container. */
+  /** Uploads the given files to the autopilot's container, where they replace its config folder. */
   pushFiles(files: readonly DeployedFile[]): ResultAsync<string, Failure> {
     const stream = async function* (): AsyncGenerator<Uint8Array> {
       for (const {content, isProgram, path} of files) {

@@ -132,8 +132,8 @@ export class Deployment {
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
       ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
-      // The deployment has already asked the running autopilot not to start jobs, but old versions ignore that request.
-      // So wait once more for jobs to finish.
+      // Wait for running jobs again before the restart, because old autopilot versions keep starting new jobs during a
+      // deployment.
       this.waitStep(inside),
       [
         'start the autopilot',

@@ -25,8 +25,8 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
 ]
 
 /**
- * Warnings for Proxmox VE 8 and older, where VM.Allocate is enough to create a privileged container. Version 9 also
- * requires Sys.Modify (see `create_vm` in pve-container).
+ * Security warnings for Proxmox VE 8 and older, where the VM.Allocate privilege alone allows creating a privileged
+ * container. Since version 9, that also takes Sys.Modify (see `create_vm` in pve-container).
  */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [

@@ -21,10 +21,7 @@ export interface ApiGrant {
   readonly path: string
   /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
-  /**
-   * Why the API token needs these privileges. Empty if the ACL entry exists only to stop the token from inheriting
-   * access to a guest that the config file excludes.
-   */
+  /** Why the API token needs these privileges. Empty for an ACL entry that only blocks access to an excluded guest. */
   readonly reasons: readonly GrantReason[]
 }
 

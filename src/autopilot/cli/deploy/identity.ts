@@ -19,17 +19,17 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
- * The autopilot marks its container with an ACL entry that gives this role to an empty group, and so grants nothing.
- * Any container owner could fake a name, tag or note, but an ACL entry requires Permissions.Modify (`update_acl` in
- * pve-access-control). The entry is deleted with the container, so a guest that reuses the VMID does not inherit it.
+ * The role in the ACL entry that marks a container as the autopilot's own. The entry is for an empty group, so it
+ * grants nothing. A name or tag would be easy to fake, but adding an ACL entry requires Permissions.Modify
+ * (`update_acl` in pve-access-control).
  */
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
 /**
- * Matches the random ID that `deploy` writes into a new container's notes and into the comment of a Proxmox group. If
- * both IDs match, `deploy` created the container. Later, an ACL entry serves as that proof instead.
+ * Matches the marker by which `deploy` recognizes a container that it created but has not finished setting up. The same
+ * marker must be in the container's notes and in the comment of the autopilot's Proxmox group.
  */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
@@ -76,8 +76,8 @@ export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Gu
 }
 
 /**
- * Returns a unique marker to write into a new container's notes, so that the container can be found later. After an
- * interrupted deployment, returns the previous marker, because Proxmox VE may still be creating that container.
+ * Returns a unique text to put in a new container's notes, so that the container can be found later. A resumed
+ * deployment reuses its earlier text, because the container may already carry it.
  */
 export function creationNote(pve: Pve, name: string): Async<string> {
   return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
@@ -92,8 +92,8 @@ export function expectContainer(pve: Pve, name: string, note: string, options: W
 }
 
 /**
- * Marks a container as the one that runs the autopilot, by adding an ACL entry for its VMID. Fails with `refused` if
- * other users have permissions on that VMID.
+ * Adds a Proxmox ACL entry to the autopilot's container. Later commands recognize the container by this entry. Fails
+ * with `refused` if other users have permissions on the container.
  */
 export function markContainer(
   pve: Pve,
@@ -104,8 +104,8 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // Check that no other user controls the container, even if its ACL entry marks it as the autopilot's. A user with
-    // VM.Allocate on its pool could have replaced it by restoring a backup, which keeps ACL entries.
+    // Always check that no other user controls the container, even if `deploy` created it. A user with VM.Allocate on
+    // its pool could since have overwritten it with their own backup.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {

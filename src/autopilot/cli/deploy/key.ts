@@ -85,8 +85,8 @@ export class DeployedKey {
     const {hosts, problems} = yield* sshGrants(pve, needs, context.ssh)
     const members = await this.members()
     const recorded = yield* this.recorded()
-    // An offline node is missing from `hosts`, but must keep the SSH key. All nodes share one `authorized_keys` file,
-    // so removing the key from one would remove it from all.
+    // If any cluster node needs the SSH key, keep it on all of them, even offline ones. They share one
+    // `authorized_keys` file, so removing it from one node would remove it from all.
     const isNeeded = (host: ReachedHost): boolean =>
       hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
     // Older versions of homelab did not record which hosts got the SSH key. So a node may have the key even if there is
@@ -97,8 +97,8 @@ export class DeployedKey {
     const left = await this.removeFrom(unneeded, members)
     for (const {warning} of left) options.onWarning?.(warning)
     const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
-    // Write the host list before authorizing the SSH key, so that an interruption cannot leave the key on an unlisted
-    // host.
+    // Record which hosts get the SSH key before installing it. The key can then be revoked everywhere, even if the
+    // deployment is interrupted.
     yield* this.#hosts.replace(distinctHosts([...kept, ...hosts]))
     if (hosts.length === 0) return ok(problems)
 
@@ -124,8 +124,8 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
-    // Remember the hosts from which the SSH key could not be removed, for a retry. For cluster nodes that were tried
-    // only as a precaution, just warn: they probably never had the key.
+    // If removing the SSH key from a host failed, remember the host for a retry. For a node that is not known to have
+    // the key, a warning is enough.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
@@ -151,9 +151,9 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // Name the SSH key's forced-command script after its hash. `authorized_keys` is shared by all nodes, but the script
-    // is not. A node that missed a deployment then finds no script and refuses all commands, instead of applying
-    // outdated rules.
+    // This script restricts what the SSH key may run. Name it after its hash, so that the cluster-wide
+    // `authorized_keys` refers to this exact version. A node that only has an outdated script then refuses all
+    // commands.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {

@@ -70,16 +70,13 @@ export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
   /**
-   * The VMIDs of all existing guests, even those that the config file excludes. The API token may get broad privileges
-   * to cover future guests. This list is used to keep existing guests from inheriting them.
+   * The VMIDs of all existing guests, even those that the config file excludes. When the API token gets privileges for
+   * future guests, these guests must not be covered by accident.
    */
   readonly vmids: readonly number[]
   /** The services whose VMID is unknown. The autopilot cannot be granted privileges on their guests. */
   readonly notFound: readonly string[]
-  /**
-   * The services for which the guest's storages and network bridges are unknown, because the guest was deleted or its
-   * node is offline.
-   */
+  /** The services whose guest configuration could not be read, because the guest was deleted or its node is offline. */
   readonly unread: readonly string[]
   /**
    * The operations that need root SSH access to the nodes. Each needs access to all nodes, because guests can migrate.
@@ -230,8 +227,7 @@ function serviceUses(
     const {storage} = settings.restoreTests
     const grants: Grants = [
       [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
-      // A restore test checks whether the live VM's guest agent responds. The privilege for that, VM.GuestAgent.Audit,
-      // exists only since Proxmox VE 9.
+      // Restore tests need this privilege to ping the original VM's guest agent. It was added in Proxmox VE 9.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),
       ...(storage === undefined ? [] : [storageGrant(storage)]),

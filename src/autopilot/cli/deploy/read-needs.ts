@@ -46,8 +46,8 @@ export function readNeeds(
       const guest = yield* reads
         .guest(service)
         .orElse((failed) => (NOT_IDENTIFIED.has(failed.kind) ? ok(undefined) : err(failed)))
-      // Proxmox VE hides the backups of a deleted guest unless the login has privileges on its VMID. So keep requesting
-      // those privileges, unless another guest now uses the VMID.
+      // The autopilot still needs privileges on a deleted guest's VMID, or Proxmox VE would hide that guest's backups.
+      // Drop them only when another guest reuses the VMID.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)
       const backupStorages = await storagesOf(service, guest)

@@ -23,10 +23,7 @@ interface Removal {
   readonly flags: Parameters<typeof confirm>[2] & {readonly 'delete-backups': boolean; readonly 'dry-run': boolean}
 }
 
-/**
- * The autopilot's container is looked up by name, but any Proxmox user can create a container with that name. These
- * failure kinds mean that the match might be someone else's.
- */
+/** The failure kinds that mean: a container with the autopilot's name exists, but it may belong to someone else. */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 
 /** Runs `deploy --remove`. Revokes the API token and the SSH key even if the container is already gone. */

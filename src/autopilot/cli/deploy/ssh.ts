@@ -74,8 +74,8 @@ export interface GrantedHost extends ReachedHost {
 /** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
   /**
-   * The SSH hosts, sorted by how much access the autopilot's key gets, lowest first. The key is installed in this
-   * order, so if two hosts share an `authorized_keys` file, the higher access level overwrites the lower one.
+   * The hosts on which to install the SSH key, ordered from least to most access. Two hosts may share one
+   * `authorized_keys` file. The last write wins, so the key ends up with enough access for both.
    */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
@@ -88,8 +88,8 @@ export interface SshGrants {
 export interface KeyNames {
   readonly comment: string
   /**
-   * The folder for the script that limits what the SSH key can run (`command=` in `authorized_keys`), relative to
-   * `~/.ssh`. Cluster nodes share `authorized_keys`, but each needs its own copy of this folder.
+   * The folder in `~/.ssh` that holds the key's forced command, a script that limits what the key can run. Unlike
+   * `authorized_keys`, it is not shared between cluster nodes.
    */
   readonly folder: string
 }

@@ -72,7 +72,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
     const pve = yield* await autopilot.cluster()
     const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
     const missing = yield* unmetNeeds(pve, needs)
-    // A guest that seems to be missing might have a new VMID, for which the API token has no permission.
+    // Unless the API token can see all guests, a guest that was not found may still exist under a new VMID.
     const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
     const problems = [
       ...(missing.length === 0
@@ -124,15 +124,15 @@ function clusterTrials(autopilot: Autopilot, login: string, batch: object, warni
 }
 
 /**
- * Returns the privileges and SSH logins that the autopilot needs to run on this machine. Unlike in a deployed
- * container, it is not limited by the `deploy` settings or to a resource pool.
+ * Returns the privileges and SSH logins that the autopilot needs when it runs on this machine, with the user's own
+ * Proxmox login. The restrictions in the `deploy` settings do not apply here.
  */
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): Async<AccessNeeds> {
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Do not require privileges for the optional feature "finding guests without backups". Do not require
-      // VM.GuestAgent.Audit either, because VM.GuestAgent.Unrestricted includes it.
+      // Skip privileges that are not essential. Finding guests without backups is optional, and VM.GuestAgent.Audit is
+      // covered by VM.GuestAgent.Unrestricted.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need

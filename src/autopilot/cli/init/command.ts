@@ -248,9 +248,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     const typed = this.globals.context
     const typedWords = typed === undefined ? [] : ['--context', typed]
     const hint = `To switch clusters: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
-    // `--context` and the config file seem to select different clusters, so the wrong guests could be added to the
-    // file. This is an error, unless the file uses `hypervisor.host`, which might be another address of the same
-    // cluster.
+    // Fail if `--context` selects a different cluster than the config file, because the wrong guests would be added.
+    // Only warn if the file sets `hypervisor.host`, since one cluster can have several addresses.
     if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
     await this.warning(`${problem}. ${hint}`)
     return false

@@ -47,8 +47,8 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
   }
 
   /**
-   * Prepares the logins that are needed to discover services on hosts.
-   * @param usesFile true to reuse the logins of the ESXi hosts in an existing config file
+   * Prepares the ESXi logins for service discovery.
+   * @param usesFile true to reuse the logins in the config file, if it exists
    */
   private async hostSetup(file: string, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
     const {environment, prompt, runtime, signal} = this

@@ -8,8 +8,8 @@ import {transferText, type TransferStatus} from '../../settings/transfer.js'
 const MAX_LINES = 8
 const MIN_NAME_WIDTH = 8
 /**
- * The columns of a progress line that are reserved for everything but the service name. Reserving the maximum keeps a
- * truncated name from changing length on every redraw.
+ * The width of the longest progress line, without the service name. Using a fixed width keeps long names truncated at
+ * the same point on every redraw.
  */
 const RESERVED_WIDTH = '    backing up  1023 MiB of ~1023 GiB, 11.5 MiB/s, 23h 59m left '.length
 
@@ -26,7 +26,10 @@ export function transferLines(transfers: readonly TransferStatus[], columns: num
   return transfers.length > MAX_LINES ? [...lines, `  and ${transfers.length - MAX_LINES} more`] : lines
 }
 
-/** Displays the internal service name `_cluster` as "recovery bundle", because users without a cluster see it too. */
+/**
+ * Shows the internal service `_cluster` as "recovery bundle". The internal name would confuse users who have no
+ * cluster.
+ */
 function displayName(name: string): string {
   return name.split('@')[0] === CLUSTER_EXPORT ? name.replace(CLUSTER_EXPORT, 'recovery bundle') : name
 }

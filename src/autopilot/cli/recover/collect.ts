@@ -47,8 +47,8 @@ export function readConfig(
   environment: AppEnvironment,
   withSecrets: boolean,
 ): Async<PortableConfig> {
-  // Read the copy of the config file that the user has approved. An unapproved version is unsafe, because reading its
-  // secrets runs commands that it defines.
+  // Reading secrets can run commands from the config file, such as `password_command`. So use only the version of the
+  // file that the user has approved.
   return (settings.approved?.locate() ?? ok(settings.file)).asyncAndThen((main) =>
     ResultAsync.fromPromise(portableConfig(settings, environment, {main, signal, withSecrets}), (error) =>
       failure(

@@ -24,9 +24,8 @@ const kitSchema = z.strictObject({
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**
-   * The contents of the config files. A recovery kit that points to a remote destination omits them. A kit that points
-   * to a local folder includes them, so that guests can be restored from a Proxmox Backup Server even if the folder is
-   * lost.
+   * The contents of the config files. Included only if the recovery kit is for a local backup folder, which a disaster
+   * may destroy too. With the config, guests can still be restored from a Proxmox Backup Server.
    */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(

@@ -155,10 +155,7 @@ function kitDestination(
   return ok(candidates.toSorted((a, b) => score(b) - score(a))[0])
 }
 
-/**
- * Returns a restic repository's password if homelab generated it. A generated password is also saved next to the
- * repository, so changing it does not require a new printed recovery kit.
- */
+/** Returns a restic repository's password if homelab generated it, or undefined if the user supplied it. */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
   return (await repositoryLogin(autopilot, destination)).unwrapOr(undefined)?.['RESTIC_PASSWORD']
@@ -181,8 +178,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // Guest backups on a Proxmox Backup Server can outlive this machine, but a config backup in a local folder may not.
-    // With that setup, put the config files in the printed recovery kit too.
+    // If the config is backed up to a local folder, it may be lost with this machine, while guest backups on a Proxmox
+    // Backup Server survive. In that case, also print the config files in the recovery kit.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -224,8 +221,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
 }
 
 /**
- * Returns the recovery kit's section about Proxmox storages. It is empty if the kit gives access to an encrypted
- * destination with copies of all guest backups. That destination also holds the storages' keys.
+ * Returns the section of the printed recovery kit that lists Proxmox storages and their keys. It is empty if the kit
+ * unlocks an encrypted destination that already holds those keys and all guest backups.
  */
 async function storageDraft(
   autopilot: Autopilot,

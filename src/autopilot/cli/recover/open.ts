@@ -22,8 +22,8 @@ import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
- * Temporary config file that names each guest to recover. It is needed because `guests: all` matches nothing in the
- * new, empty cluster. It does not become part of the final configuration.
+ * A temporary config file that lists the guests to recover. The setting `guests: all` cannot find them, because the new
+ * cluster is still empty.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
@@ -44,8 +44,8 @@ export interface Installed {
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * Path of the temporary config file that the recovery runs with. It is the backed-up config, edited to use the new
-   * cluster and the recovered signing key, and to list every guest. Repeating a recovery gives the same path.
+   * Path of the temporary config file that is used during the recovery: a copy of the backed-up config, adapted to the
+   * new cluster. The path stays the same when the recovery is repeated.
    */
   readonly configFile: string
   /**
@@ -53,9 +53,9 @@ export interface OpenedRecovery {
    */
   readonly destination?: string | undefined
   /**
-   * Installs the recovered config, its secrets and the backup signing key at their default paths. Safe to repeat.
-   * `edit` transforms the config files. After a break-in, the old signing key is left out, because the intruder could
-   * sign backups with it. The next backup creates a new key.
+   * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. After a
+   * break-in, skips the signing key, because the intruder may have it.
+   * @param edit transforms the text of each config file
    */
   install(edit?: (text: string) => string): Result<Installed, Failure>
 }
@@ -133,8 +133,8 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const context = (await currentContext(environment, host.context))?.name
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
-    // The recovery bundle lists the secrets that it does not contain. Drop this destination's credentials from that
-    // list, because the user's recovery kit has supplied them.
+    // Do not report this destination's credentials as missing. The user has already supplied them to start the
+    // recovery.
     const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
@@ -281,8 +281,8 @@ function writeWorkingConfig(
 }
 
 /**
- * Parses config files by writing them to a throwaway folder. `folder` itself is not touched, because another recovery
- * may be using it.
+ * Loads settings from in-memory config files. They are written to a new temporary folder first, so that they cannot
+ * overwrite the files of another running recovery.
  */
 function settingsIn(host: RecoveryHost, folder: string, files: readonly ConfigFile[]): Async<AutopilotSettings> {
   const scratch = `${folder}-${host.environment.unique()}`
@@ -298,9 +298,8 @@ function isSettings(file: ConfigFile): boolean {
 }
 
 /**
- * Returns the recovery's working folder, which is different for each `--before` time. If the user picks a time after
- * the break-in, the folder may receive the attacker's plugins and config files. A retry with an earlier time must not
- * reuse them.
+ * Returns the recovery's working folder. Each `--before` time gets its own folder, so that a retry with an earlier time
+ * cannot pick up an attacker's files from the previous attempt.
  */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`

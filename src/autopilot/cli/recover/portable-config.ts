@@ -36,9 +36,9 @@ export interface PortableConfig {
 }
 
 /**
- * Exports the config file with its services and plugins for another machine. The cluster login is always left out. With
- * `withSecrets`, each secret becomes a separate file. Without it, inline secrets and comments are removed.
- * @param main the path of the config file, or of a saved copy to read instead
+ * Exports the config file, services and plugins for another machine. Never includes the cluster login.
+ * @param withSecrets true to export each secret as a file; false to strip inline secrets and comments
+ * @param main the path of the config file, or of a saved copy
  * @throws file system errors if the config file cannot be read
  */
 export async function portableConfig(

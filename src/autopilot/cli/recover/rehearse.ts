@@ -8,9 +8,9 @@ import {openRecovery} from './open.js'
 import type {RecoveryHost} from './read-bundle.js'
 
 /**
- * Plans a disaster recovery as a rehearsal. Uses the first readable recovery bundle in a copy destination. If no copy
- * destination can store one, uses the primary destination. Fails with `not-found` if no destination stores bundles, and
- * passes on the errors of `openRecovery`.
+ * Plans a dry run of a disaster recovery. It reads the backed-up configuration from a secondary destination, or from
+ * the primary one if no other can store it. Fails with `not-found` if no destination stores the configuration. Also
+ * returns the failures of `openRecovery`.
  */
 export async function rehearseRecovery(
   host: RecoveryHost,

@@ -10,10 +10,7 @@ export interface TypedCommand {
   readonly flags: Readonly<Record<string, unknown>>
   /** The command line as the parser split it into tokens. Includes arguments that the user supplied at a prompt. */
   readonly tokens: readonly {readonly type: string; readonly input: string; readonly flag?: string}[]
-  /**
-   * The field names given after `--json`, as in `--json a,b`. They are kept separately, because the argument parser
-   * does not see them.
-   */
+  /** The field names from `--json a,b`. They bypass the argument parser, so they are not in `tokens`. */
   readonly jsonFields: readonly string[] | undefined
 }
 

@@ -93,8 +93,8 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
   const containerCommand = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
-  // Do not suggest running `autopilot recovery-kit` on this machine with `--local`. The command needs up-to-date data,
-  // which only the autopilot's container has.
+  // For `recovery-kit`, suggest redirecting the output instead of using `--local`. A kit made from this machine's data
+  // could be out of date.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
@@ -164,7 +164,8 @@ function run(
   }
 
   const running = start(['/bin/sh', '-c', WITH_SIGNALS, 'sh', ...program], {stdin: signals()})
-  // After a signal, wait for the remote command, which cleans up and prints how to continue.
+  // After Ctrl-C or SIGTERM, wait for the command in the autopilot's container to exit. It still has to clean up and
+  // tell the user how to resume.
   interruption.lastWork = async () => void (await running)
   return running
 }

@@ -36,8 +36,8 @@ export function redeemLoginCode(code: string, credentials: Credentials, now: num
   const expiry = Number(seconds)
   const dashboardToken = credentials.signingKey()
   if (expiry * 1000 <= now || !isSame(code, signedCode(dashboardToken, expiry, id))) return undefined
-  // A dashboard login code works only once, so used codes must be remembered. Store them in the list of logged-out
-  // sessions, because that list survives a restart and works on a full disk.
+  // A login code must work only once, even across restarts. Record each used code as if it were a logged-out session,
+  // because those are already saved reliably.
   if (credentials.endedSessions().includes(id)) return undefined
   credentials.endSession(id, expiry * 1000)
   return credentials.tokens().find(({hash}) => hash === hashOf(dashboardToken))

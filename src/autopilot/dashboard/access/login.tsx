@@ -13,10 +13,9 @@ export interface LoginAttempt {
   /** Path and query of the page to open after the login. */
   readonly next: string
   /**
-   * True if the login goes through an intermediate page that submits the secret by POST. There are two reasons for that
-   * page:
-   * - Link previews must not use up a single-use login link.
-   * - After a click on another website, browsers do not send the new `SameSite=Strict` cookie on a direct redirect.
+   * True to log in through a page that submits the secret by POST, instead of logging in directly. This keeps link
+   * previews in chat apps from using up a single-use link. Links from other websites need it too, or the browser would
+   * not send the `SameSite=Strict` cookie.
    */
   readonly needsPost: boolean
 }
@@ -66,8 +65,8 @@ function localPage(address: string): string {
 }
 
 /**
- * True if a request might have been triggered by another website. Browsers reveal this in the `Sec-Fetch-Site` header,
- * which they send only over HTTPS or to localhost. If the header is missing, returns true for every page load.
+ * True if another website may have triggered the request, according to the `Sec-Fetch-Site` header. Browsers omit that
+ * header over plain HTTP, except to localhost. Without it, every request for an HTML page counts as cross-site.
  */
 function mayBeCrossSite(c: Context): boolean {
   const site = c.req.header('Sec-Fetch-Site')

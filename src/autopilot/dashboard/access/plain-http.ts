@@ -6,16 +6,16 @@ const REQUEST_LINE = /^(GET|HEAD|POST) (\/[!-~]*) HTTP\/1\.[01]\r\n/
 const PUSH_PATH = /^\/push\/[\w-]+(?:\/fail)?(?=\?|$)/
 const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
 /**
- * Matches plain HTTP requests that get an error instead of a redirect to HTTPS. With a redirect, an API client would
- * never notice that it sent its token unencrypted, and a proxy would loop.
+ * Matches the headers of API clients and reverse proxies, which get an error instead of a redirect to HTTPS. A redirect
+ * would hide that the client sent its token unencrypted, and would send a proxy into a loop.
  */
 const NO_REDIRECT = /\r\n(?:Authorization|Forwarded|X-Forwarded-\w+):/i
 const USE_TLS = 'this port uses TLS: use https://, or start homelab autopilot with --no-tls behind a reverse proxy\n'
 
 /**
- * Answers one plain HTTP request that arrived on the HTTPS port. Browsers are redirected. Check-ins from users' scripts
- * are accepted, because cron jobs cannot be expected to trust a self-signed certificate. The request is parsed by hand,
- * because Bun's HTTP server cannot take over a connection.
+ * Answers a plain HTTP request on the HTTPS port. Browsers are redirected to HTTPS. Health pings from cron jobs are
+ * accepted, because those jobs may not trust a self-signed certificate.
+ * Parses the request by hand, because Bun's HTTP server cannot take over an open socket.
  * @param first the bytes that were already read
  */
 export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, 'request'>): void {

@@ -19,7 +19,9 @@ export interface Token {
  */
 export interface Credentials {
   tokens(): readonly Token[]
-  /** Returns the key that signs browser sessions, login links and the previews of dashboard actions. */
+  /**
+   * Returns the dashboard's signing key, which protects values such as session cookies and login links against forgery.
+   */
   signingKey(): string
   /** The secret in the URL at which a script checks in for a service. */
   pushSecret(service: string): string

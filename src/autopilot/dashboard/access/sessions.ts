@@ -15,10 +15,9 @@ const SESSION_PATH = /^\/s\/[\w-]{22}(?=\/|$)/
 const LINK = / (?:action|data-chart|href|src)="(?=\/)/g
 
 /**
- * Manages browser sessions. Browsers send a cookie to every port of a host (RFC 6265, section 8.5), so another
- * application on the host could steal it. To prevent that, each session's cookie is limited to a random URL path,
- * `/s/ID`, which cannot be derived from the cookie. Cookies are signed instead of stored, so that logging in works
- * while the disk is full.
+ * Manages browser sessions. They live in signed cookies, so logging in works even when the disk is full.
+ * Browsers send cookies to every port of a host (RFC 6265, section 8.5). To hide the cookie from other applications on
+ * the host, it is limited to a secret URL path, `/s/ID`.
  */
 export class Sessions {
   constructor(

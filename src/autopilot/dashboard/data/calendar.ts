@@ -45,8 +45,8 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
   const dueTimes = firstDueTimes(autopilot, today - CALENDAR_DAYS * DAY_MS)
   const attempts = new Map<string, BackupAttempt[]>()
-  // The calendar shows a backup as missing only if the service was backed up before that day. To know this for the
-  // first days shown, also read earlier backup attempts.
+  // Read further back than the calendar shows. Days before a service's first backup do not count as missed, so we need
+  // to know whether there were earlier backups.
   for (const attempt of state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS)) {
     if (!attempts.has(attempt.service)) attempts.set(attempt.service, [])
     attempts.get(attempt.service)?.push(attempt)
@@ -93,8 +93,8 @@ function storedStates({catalog, settings, state: records, timing}: Autopilot, se
   const holds = catalog.openFindings(service.name).flatMap((finding) => finding.holds ?? [])
   const held = new Set(holds.flatMap((hold) => heldReplicas(replicas, hold)))
   const [status] = serviceStatus({catalog, settings: {...settings, services: [service]}, state: records}, timing.now())
-  // If the service has an unresolved problem or a failed restore test, show that on its newest usable backup, as
-  // `autopilot status` does.
+  // Problems of the service as a whole, such as a failed restore test, are shown on the day of its newest usable
+  // backup.
   const newest = replicas.find((replica) => isUsable(verdict(replica, timing.now())))
   const stateOf = (replica: Replica): DayState => {
     const {condition, state} = verdict(replica, timing.now())

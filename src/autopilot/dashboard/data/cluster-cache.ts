@@ -26,7 +26,10 @@ export interface ClusterSnapshot {
 export class ClusterCache {
   #request: {readonly at: number; readonly finished: Promise<void>} | undefined
   #snapshot: ClusterSnapshot = {}
-  /** The settings that were in use when the cache was filled. New settings may point to a different cluster. */
+  /**
+   * The settings at the time the cache was filled. If they change, the cache is cleared, because they may name a
+   * different cluster.
+   */
   #settings: AutopilotSettings | undefined
 
   constructor(private readonly autopilot: Autopilot) {}

@@ -45,8 +45,8 @@ export interface BackupRow {
   readonly sizeBytes: number
   readonly state: string
   /**
-   * Why the backup is kept from deletion. Each entry is the ID of an unresolved problem, or `baseline` for a reference
-   * backup that is used to detect gradual data loss.
+   * The reasons why the backup must not be pruned: the IDs of unresolved problems, or `baseline` if newer backups are
+   * compared with it to detect lost files.
    */
   readonly heldBy?: readonly string[]
 }
@@ -144,8 +144,8 @@ export class Facts {
   infrastructure(): HealthRow[] {
     const {state} = this.autopilot
     const others = [...this.health().values()].filter((item) => !isOfService(item))
-    // Read two kinds of problems from the open alerts: failed notification channels, and problems found by `homelab
-    // doctor`. Neither has a health check result.
+    // Health checks do not cover broken notification channels or problems found by `homelab doctor`. Get those from the
+    // open alerts.
     const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
     const problems = found.map(({name, turns}): HealthRow => {
       const {at = 0, text} = turns.at(-1) ?? {}
@@ -259,7 +259,7 @@ export class Facts {
     const now = timing.now()
     const current = currentHealth(health.last().values(), settings.monitoring, now)
     if (!fileProblem) return current
-    // `autopilot status` fails at once for an unusable config file, so do not wait until health checks confirm the problem.
+    // Show a broken config file as down immediately, so that the dashboard agrees with `autopilot status`.
     const file = monitored('file', settings.file)
     const recorded = current.get(file.name)
     const since = recorded?.problem === undefined ? now : recorded.since

@@ -9,7 +9,7 @@ export interface RootCause {
   readonly detail?: string | undefined
   /** When the outage began, as an ISO 8601 time. */
   readonly since?: string | undefined
-  /** True if this root cause is a confirmed outage. */
+  /** True if health checks have confirmed that a service, node, storage or connection is down. */
   readonly isDown: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
@@ -69,8 +69,8 @@ function outageTitle(name: string, state: string | undefined): string {
 }
 
 /**
- * Returns the offline destinations that explain a problem with a backup copy. A destination whose copies are all ok is
- * omitted, because its disk may be unplugged on purpose.
+ * Returns the copy destinations that are offline and have a problem, such as an overdue copy. Being offline is not
+ * enough, because a disk may be unplugged on purpose.
  */
 function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
   return [...offline].flatMap(([destination, detail]) => {

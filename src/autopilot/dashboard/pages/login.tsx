@@ -18,10 +18,8 @@ button{margin-top:.75rem;border-color:transparent;background:light-dark(#1f6f5c,
 `
 
 /**
- * The browser script of the login page. For a login link, it submits the link's secret.
- * A logged-in user can land here too, because bookmarks and links in alerts lack the session's URL prefix (`/s/ID`).
- * The script then redirects to that prefix. `client/script.ts` saves it in local storage, which applications on other
- * ports cannot read.
+ * The browser script of the login page. If the user opened a login link, it submits the form automatically. If the user
+ * is already logged in, for example when opening a bookmark, it redirects to their session's URL (`/s/ID/…`).
  */
 export const LOGIN_SCRIPT = String.raw`
 const form = document.forms[0]

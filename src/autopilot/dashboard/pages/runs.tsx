@@ -127,7 +127,7 @@ export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
             return (
               <tr>
                 <th scope="row">
-                  {/* Names with blanks belong to nodes and manual tasks, so there is no page to link to. */}
+                  {/* Only services have a page to link to. A name with a space is a node or a manual task. */}
                   {step.service.includes(' ') ? step.service : <a href={servicePath(step.service)}>{step.service}</a>}
                 </th>
                 <td>
@@ -163,7 +163,8 @@ function restoreLocation({result = {}}: StepRow): string[] {
   const {name, node, summary, target, vmid} = result
   if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
   if (typeof target !== 'string' || target === '/') return []
-  // Restored files keep their full path below the target. The summary names the subfolder that contains them.
+  // Prefer the restore's summary, which names the exact folder. For example, restoring /srv/photos to /tmp/out creates
+  // /tmp/out/srv/photos.
   return typeof summary === 'string' ? summary.split('\n') : [`The restored files are in ${target}`]
 }
 

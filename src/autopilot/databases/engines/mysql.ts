@@ -15,8 +15,8 @@ const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
 const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
 /**
- * SQL that locks the passwordless root accounts of a freshly initialized MySQL server. It is needed if the dump has no
- * user accounts to replace them.
+ * A new MySQL server lets root log in without a password. This SQL disables that login, for restores of a dump that
+ * contains no user accounts.
  */
 const CLOSE_ROOT = {
   MariaDB: `DROP USER IF EXISTS root@'127.0.0.1', root@'::1';
@@ -116,8 +116,8 @@ function isSystemSchema(name: string): boolean {
 
 /** Returns the MySQL databases that have tables in the data directory, but are missing from the dump. */
 function missingDatabases(folders: readonly string[], dumped: readonly string[]): string[] {
-  // MySQL escapes special characters in folder names, usually as `@` and four hex digits. Letters such as ä use a
-  // shorter code that we cannot decode. To still match such names, replace non-ASCII characters with `?` on both sides.
+  // MySQL encodes special characters in folder names, e.g. `-` as `@002d`. We cannot decode its codes for letters such
+  // as ä, so names are compared with every non-ASCII character replaced by `?`.
   const decode = (folder: string): string =>
     folder
       .replace(/@@@$/, '')

@@ -33,8 +33,8 @@ const SETTINGS = z.object({
   /** The names of the dumped databases, as JSON. */
   databases: z.string(),
   /**
-   * `directory` if the database server's data directory is local, so that a restore replaces it. `network` if the dump
-   * came from a remote server.
+   * `directory` if the dumped server's data directory was accessible, or `network` if the server was only reached over
+   * the network.
    */
   origin: z.string(),
 })
@@ -228,8 +228,8 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     } else if (text === 'FROM stdin;') {
       if (isInSection) firstRow = line + 1
     } else if (text === '-- load via partition root') {
-      // Skip the row count for this table partition. A restore inserts its rows into the parent table, and PostgreSQL
-      // may then put them in a different partition.
+      // Do not count the rows of this table partition. PostgreSQL may put them in other partitions when it loads the
+      // dump, so the counts would not match.
       table = undefined
     } else {
       const [, name, schema] = /^-- Data for Name: (.*); Type: TABLE DATA; Schema: (.*); Owner: /s.exec(text) ?? []

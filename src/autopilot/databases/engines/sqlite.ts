@@ -41,12 +41,11 @@ else
 fi`
 
 /**
- * Shell script that copies an SQLite database to the file `copy` in an empty folder. It tries three methods in order:
- * 1. `cp`, if the database has no journal. The copy is accepted if nobody is writing and it still matches the original.
- * 2. SQLite's online backup. A read transaction keeps it from restarting whenever another process commits.
- * 3. `cp` of the database and its journals. This needs no SQLite tool or lock. The copy looks like a database after a
- * power failure.
- * The script avoids opening an unused database in WAL mode, because SQLite would leave `-wal` and `-shm` files behind.
+ * Shell script that copies an SQLite database to the file `copy` in an empty folder. It uses the first method that
+ * works:
+ * 1. `cp`, if the database is idle. Opening it with SQLite could leave `-wal` and `-shm` files behind.
+ * 2. SQLite's online backup.
+ * 3. `cp` of the database and its journals, which gives a crash-consistent copy.
  * $1: database, $2: its read-only URI, $3: folder
  */
 const COPY = `${TOOLS}
@@ -130,10 +129,11 @@ export function copySqlite(file: string, folder: string, shell: Shell): Async<un
 }
 
 /**
- * Checks the integrity of an SQLite database that nothing else is using, and counts its rows. Damage is part of the
- * result: the call fails only if the script cannot run.
- * @param options.isQuick skips comparing the indexes with their tables, which is the slowest step
- * @param options.mergesWal applies and removes a `-wal` file. Otherwise, journals are ignored and nothing is written.
+ * Checks the integrity of an idle SQLite database, and counts its rows. Damage is reported in the result, not as a
+ * failure.
+ * @param options.isQuick skips the slow check of the indexes
+ * @param options.mergesWal merges the `-wal` file into the database. If false, journals are ignored and nothing is
+ * written.
  */
 export function checkSqlite(
   file: string,

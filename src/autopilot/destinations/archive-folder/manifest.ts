@@ -116,9 +116,8 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // Give the archive file an ID, so that one file seen through two mount points does not count as two copies. Real
-  // copies differ in their ctime or in their manifest's random nonce. If the ctime has only whole seconds, as on FAT,
-  // add the disk ID too.
+  // Build an ID for the archive file, so that a disk mounted twice does not count as two copies. The ID includes the
+  // file's ctime. On filesystems such as FAT, ctime is too coarse to tell copies apart, so add the disk ID.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {

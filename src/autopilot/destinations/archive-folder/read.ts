@@ -167,8 +167,8 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
       throw error
     }
   })()
-  // If `sink` uses `Readable.from`, its errors are thrown into the generator that it reads. Give it a separate
-  // generator, so that they are not caught as errors in reading the backup.
+  // Wrap the backup stream in a second generator. `Readable.from` throws a consumer's errors into its source generator,
+  // where a write error would be mistaken for an unreadable backup.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

@@ -43,16 +43,16 @@ interface Pending extends Draft, Checksums {
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
   /**
-   * Checksums of the list of files in the archive. Undefined until the list is written. If the archive is a copy, that
-   * happens only when it is verified.
+   * Checksums of the archive's file list. Undefined until the list is written. A copied archive gets its list during
+   * verification.
    */
   readonly fileList?: Checksums | undefined
 }
 
 /**
  * Prepares to store an archive. The new files end in `.part` until `commit`, so an existing backup with the same ID
- * stays intact until then. Fails with `refused` in a read-only run. If the folder cannot be written, `explain`
- * determines the failure.
+ * stays intact until then. Fails with `refused` in a read-only run, and like `tryInFolder` if the folder cannot be
+ * written.
  */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
   return safeTry(async function* () {
@@ -142,8 +142,8 @@ function uploadTo(context: UploadContext): Upload {
   }
 
   /**
-   * Marks a partly copied archive for deletion if its data is wrong or the disk is full. Such archives are normally
-   * kept so that the copy can resume, but on a full disk that would take space from other copies.
+   * A failed copy normally leaves its partial file behind, so that it can resume later. This marks the file for
+   * deletion instead if it is corrupt or the disk is full.
    */
   function stopResumingAfter({kind}: Failure): void {
     if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined

@@ -41,11 +41,11 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const location = yield* locate(context, known)
     const {guest, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
-    // If the guest has no backups, also list backups with the same service name but a different VMID. They may be the
-    // only ones left after the guest or the state database was lost.
+    // If no backups are found under the guest's VMID, search by service name too. The guest may have had a different
+    // VMID when it was backed up.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
-    // Search all Proxmox storages only when listing the primary destination. When listing a copy destination, the
-    // search would mistake the original backups for copies.
+    // When listing backup copies, do not search other Proxmox storages. That would find the original backups, and count
+    // them as copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
     const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
@@ -75,8 +75,8 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
     const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
-    // Each node can have its own backup storage, so the lookup may fail for a deleted guest, whose node is unknown.
-    // Tolerate this for the primary destination, and leave the storage undefined.
+    // The backup storage can depend on the guest's node, and a deleted guest has no node. So for the primary
+    // destination, an unknown storage is not an error.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
     return ok({
@@ -114,8 +114,8 @@ function listExpected(
     const [type] = guestSelector(context.service)
     const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
     const volumes = markedVolumes(context, backups)
-    // A migrated guest may have left backups on any node. So fail if a node does not respond, unless all known backups
-    // were found elsewhere. The guest's current node must always respond.
+    // An unreachable node may hold backups from before the guest was migrated. Ignore such a node only if all known
+    // backups were found and the guest is now on another node.
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))
@@ -159,8 +159,8 @@ function checkVisible({autopilot, reads, service}: StorageContext, storage: stri
 }
 
 /**
- * Lists the service's backups that were made under a different VMID, recognized by the service name in their notes.
- * With `isEverywhere`, also lists the service's backups on other storages.
+ * Lists the backups that have this service's name in their notes, but a different VMID.
+ * @param isEverywhere true to also list the service's backups on all other storages
  */
 function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
   const {reads, service} = context

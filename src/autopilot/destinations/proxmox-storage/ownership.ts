@@ -27,10 +27,9 @@ export interface Ownership {
 const MAX_CONFIG_READS = 32
 
 /**
- * Decides which backups on a Proxmox storage really are of the service's guest. Proxmox VE reuses VMIDs, and other
- * servers may share the storage, so a matching VMID and name are no proof. Backups that are already known need no API
- * request.
- * @param guest undefined if it was deleted
+ * Decides which backups on a Proxmox storage belong to this guest. A matching VMID and name are not enough, because
+ * VMIDs get reused and other servers may share the storage.
+ * @param guest undefined if the guest was deleted
  * @param volumes the backups with a matching VMID and service name, newest first
  */
 export async function ownershipOf(
@@ -41,8 +40,8 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // Our own backups have one of our run IDs in their notes, but notes can be copied. A run makes only one backup per
-  // storage, so reject a second backup with the same ID. If the guest was deleted, do not rely on notes at all.
+  // A backup's notes contain the ID of the run that made it, but notes can be copied. Trust that ID only if the guest
+  // still exists and no known backup already has the same ID.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))

@@ -22,12 +22,10 @@ const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\
 const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
 /**
- * Tests whether a Proxmox Backup Server (PBS) refuses deletions, by asking it to delete a nonexistent snapshot. PBS
- * checks privileges before it looks for the snapshot (see `delete_snapshot` in proxmox-backup).
- * The refusal must come from PBS itself, because root on a node can bypass Proxmox VE's checks. Overwriting needs no
- * test, because PBS never allows it. Fails with `not-supported` for other storage types.
- * @param stored an existing backup. The test targets the same PBS backup group, because the right to delete depends on
- * who owns the group.
+ * Tests whether a Proxmox Backup Server (PBS) refuses to delete backups. The test is safe, because it asks to delete a
+ * nonexistent snapshot, and PBS checks privileges first (see `delete_snapshot` in proxmox-backup).
+ * Fails with `not-supported` for other storage types, where root on a node can always delete backups.
+ * @param stored an existing backup. The test uses its PBS backup group, because permissions can differ between groups.
  */
 export function probeStorage(context: StorageContext, stored: Receipt): Async<ProbeResult> {
   const {autopilot, pve} = context

@@ -79,9 +79,8 @@ export function verifyBackup(context: StorageContext, receipt: Receipt, depth: '
 }
 
 /**
- * Opens a backup on a Proxmox storage. Reading it as a stream or archive file needs SSH, and is not possible on Proxmox
- * Backup Server. Fails with `check-failed` if the backup is missing or its listing shows damage. Also returns the
- * failures of `findVolume`.
+ * Opens a backup on a Proxmox storage. Its raw data can be read over SSH, except on Proxmox Backup Server. Fails with
+ * `check-failed` if the backup is missing or known to be damaged. Also returns the failures of `findVolume`.
  */
 export function openBackup(
   context: StorageContext,

@@ -7,8 +7,8 @@ import type {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import type {BackupSettings} from '../../settings/settings.js'
 
 /**
- * Returns the storage for the backups of a guest, or fails with `config-invalid`. The settings are tried in this order: the
- * backup server, the path, the storage name, and the folder for file backups (`root`).
+ * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
+ * this order of precedence: `server`, `path`, `storage`, `root`.
  */
 export function backupStorage(
   reads: ClusterReads,

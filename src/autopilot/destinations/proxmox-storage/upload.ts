@@ -29,8 +29,8 @@ import {
 } from './volumes.js'
 
 /**
- * Maximum number of times to run vzdump for one backup. It has to be repeated if another backup of the guest was
- * already running.
+ * Maximum number of vzdump attempts for one backup. An attempt can produce nothing if another job is backing up the
+ * same guest.
  */
 const MAX_ATTEMPTS = 3
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
@@ -39,7 +39,10 @@ interface Dump {
   readonly guest: Guest
   readonly storage: string
   readonly run: string
-  /** A damaged earlier copy of this backup that could not be deleted. It must not be mistaken for the new one. */
+  /**
+   * The ID of a damaged backup that the new one replaces. It may still be on the storage, so skip it when looking for
+   * the new backup.
+   */
   readonly ignored: string | undefined
   readonly waitOptions: WaitOptions
 }
@@ -91,8 +94,8 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
 }
 
 /**
- * Deletes a damaged backup volume before it is replaced. Returns the volume's ID if it has to stay, because it is
- * protected or the storage is immutable.
+ * Deletes a damaged backup from a Proxmox storage. If the backup is protected or the storage is immutable, keeps the
+ * backup and returns its ID.
  */
 function removeDamaged(context: StorageContext, damaged: Receipt | undefined): Async<string | undefined> {
   if (damaged === undefined) return okAsync(undefined)
@@ -141,8 +144,8 @@ async function requestOf({destination, reads, service}: StorageContext, {run, st
 }
 
 /**
- * Waits for the guest's running vzdump tasks, because one of them may already be making the requested backup. Returns
- * the warnings of those tasks.
+ * Waits for the guest's running vzdump tasks, and returns their warnings. After an interruption, the task from our
+ * previous attempt may still be running.
  */
 function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump): Async<string[]> {
   return safeTry(async function* () {

@@ -69,9 +69,9 @@ export function storageOf(
 }
 
 /**
- * Returns the VMID that a guest had before a break-in. The recovery finds backups by this VMID, because the intruder
- * could have edited the service name in their notes. Returns undefined unless this is a break-in recovery from an
- * immutable storage.
+ * An intruder can edit the backup notes that say which service a backup belongs to. So a recovery after a break-in
+ * finds backups by the guest's original VMID, which this returns. Undefined if there was no break-in, or the storage is
+ * not immutable.
  */
 export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
   if (!destination.isImmutable) return undefined
@@ -141,9 +141,8 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Two storages on the same network share list the same backup file, which must not count as two copies. So build the
-  // ID from the file name and notes. Real copies get different IDs, because their notes name the storage that they were
-  // written to.
+  // Identify a backup by its file name and notes, so that it counts only once if two storages point to the same network
+  // share. A real second copy has different notes.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
   // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
   // copy from the original.

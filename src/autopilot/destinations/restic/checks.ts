@@ -15,8 +15,8 @@ import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checke
 const MAX_LISTING_BYTES = 2e10
 
 /**
- * The reason for verifying the changed files of a local restic repository: backups are being listed, a prune has run,
- * or a routine check is due.
+ * The event that starts a checksum check of a local restic repository's changed files: listing backups, pruning, or a
+ * routine check.
  */
 type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
@@ -108,12 +108,12 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
       return ok([])
     }
 
-    // Ignore restic's snapshot files when checking the repository for deleted files. They are deleted routinely: every
-    // backup changes its snapshot's tags, and restic then replaces the snapshot file.
+    // Only a missing pack or index file is a sign of damage. Snapshot files disappear routinely, because restic
+    // replaces them whenever their tags change.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // Count how many files from the last scan still exist, to detect deletions. They are recognized by their old ctime.
-    // Count damaged files too, because overwriting a file gives it a new ctime.
+    // To detect deletions, count the files that remain from the last scan. A file with a newer ctime was added since,
+    // unless it is damaged: then it may be an old file that was overwritten.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -133,9 +133,9 @@ export function readChanged(checked: CheckedRepository, occasion: ReadTrigger): 
 }
 
 /**
- * Records and repairs damaged files in a local repository. The repair removes damaged pack files, whose intact parts a
- * restore might still need.
- * @param mayDefer true if the repair may wait until the next backup or check
+ * Records and repairs damaged files in a local restic repository.
+ * @param mayDefer allows postponing the repair until the next backup or check. Waiting can help a restore, because the
+ * repair removes files that are still partly readable.
  */
 function handleDamaged(
   checked: CheckedRepository,

@@ -33,8 +33,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
     const existing = yield* repository.recentSnapshots()
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
-    // restic skips a copy if the destination already has a matching snapshot, even a damaged or forged one. So remove
-    // such snapshots first. An append-only server refuses the removal, so the copy is also verified afterwards.
+    // Remove earlier copies of this snapshot first. They may be damaged or forged, yet restic would see them and skip
+    // copying. The removal fails on an append-only server, so the copy is also verified later.
     const similar = existing.filter((other) => isSimilar(other, original))
     await repository.forget(similar.map(({id}) => id))
 
@@ -55,8 +55,8 @@ export function copySnapshot(writing: WriteContext, {snapshot, stream}: Payload)
 }
 
 /**
- * True if `restic copy` could mistake an existing snapshot for a copy of `original`, and skip copying. restic does so
- * if the contents and time match, even if the snapshot has only some of the original's tags.
+ * True if `restic copy` would treat a snapshot as an existing copy of `original`, and so copy nothing. That happens if
+ * it has the same contents and time, and no extra tags.
  */
 function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRecord): boolean {
   const hasOnlyKnownTags = tags.every((tag) => original.tags?.includes(tag))
@@ -64,8 +64,8 @@ function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRe
 }
 
 /**
- * Returns the environment variables that name the source repository for `restic copy`. Returns undefined if the two
- * repositories need different values for the same variable, or if one server would be sent the other's credentials.
+ * Returns the environment variables for the source repository of `restic copy`. Source and destination share one
+ * environment. Returns undefined if their variables conflict, or if credentials would leak to the wrong server.
  */
 export function sourceVariables(source: Login, destination: Login): Login | undefined {
   const {RESTIC_PASSWORD: password = '', RESTIC_REPOSITORY: address = '', ...others} = source

@@ -92,8 +92,8 @@ export function changedDirectory(line: string): string | undefined {
 }
 
 /**
- * Returns the parts of an earlier snapshot's file list that are still valid. The result maps the root of each unchanged
- * directory tree to the files in it.
+ * Returns the files of an earlier snapshot that are in unchanged directories. They are grouped by the topmost unchanged
+ * directory.
  * @param changed the changed directories, including all their parents
  */
 export function unchangedSubtrees(

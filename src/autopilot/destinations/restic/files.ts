@@ -95,8 +95,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     let next = first
 
     /**
-     * Advances through the file listing from `restic find` to the given path, and returns its entry. `restic dump` has
-     * omitted any files before that path, so they are passed to `onFile` without contents.
+     * Skips ahead to the path `name` in the snapshot's file list, and returns its entry. The files skipped on the way
+     * are passed to `onFile` without contents.
      */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {

@@ -84,17 +84,16 @@ export class RepositoryFolder {
   }
 
   /**
-   * Reserves disk space with a filler file, which can be deleted to let `restic prune` run on a full disk. Pruning
-   * needs free space for a lock and a new index. Errors are ignored, because a backup might still fit even if the
-   * filler file does not.
+   * Reserves disk space with a filler file. `restic prune` cannot run on a full disk, so deleting this file makes space
+   * for it. Errors are ignored, because the backup itself might still fit.
    */
   keepReserve(): void {
     this.#attempt('write to', () => {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
-        // Reserve disk space with a filler file. Use random data, so that the filesystem cannot compress it away.
-        // Reserve twice what is needed now, because restic's index will grow.
+        // Pruning needs free space, so reserve some with a filler file. Random data keeps the filesystem from
+        // compressing it. Its size is twice what is needed now, to allow for growth.
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
       })
     })

@@ -14,8 +14,8 @@ import {completeness, type CheckedRepository} from './repair.js'
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
 /**
- * Finds, records and repairs damage in a restic repository. Use `damageOf` to get the results. Most methods fail only
- * if a check could not run. `prepareWrite`, `readBack` and `confirmStored` also fail if they find damage.
+ * Finds, records and repairs damage in a restic repository. A check that finds damage usually still returns success, so
+ * call `damageOf` afterwards. Only `prepareWrite`, `readBack` and `confirmStored` fail on damage.
  */
 export class Integrity {
   readonly #checked: CheckedRepository
@@ -72,8 +72,8 @@ export class Integrity {
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // Record this snapshot as damaged. This can fail on a read-only disk. The repository itself is still marked as
-    // damaged then, so all of its snapshots are suspect.
+    // Mark the snapshot as damaged. A write error, as on a read-only disk, can be ignored, because the whole repository
+    // is already marked as damaged.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
@@ -86,8 +86,8 @@ export class Integrity {
   }
 
   /**
-   * Waits for a prune, and then verifies the pack and index files that it rewrote. If the prune failed because old data
-   * was unreadable, records that as damage.
+   * Waits for `restic prune`, and verifies the files that it wrote. If the prune fails on unreadable data, marks the
+   * repository as damaged.
    */
   afterPrune(pruned: Async<void>): Async<void> {
     const {memory, repository} = this.#checked
@@ -128,8 +128,8 @@ export class Integrity {
   }
 
   /**
-   * Checks that the restic repository still has all the data of a snapshot. Snapshots share data, so a newer backup can
-   * heal a damaged snapshot by uploading the missing data again.
+   * Checks that the restic repository has all the data of a snapshot. A damaged snapshot can pass later, if a newer
+   * backup uploads the missing data again.
    */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
@@ -195,15 +195,15 @@ export class Integrity {
 
   /**
    * Confirms that a new snapshot is readable and complete. Otherwise fails with `check-failed`.
-   * @param damageCount how many times damage had been found in the repository before the upload. If the number has
-   * grown since, a repair may have removed data that the snapshot needs.
+   * @param damageCount the repository's count of damage reports before the upload. It reveals damage that was found
+   * during the upload, which may affect the new snapshot.
    */
   confirmStored(id: string, damageCount: number): Async<void> {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Do not verify the new snapshot if the remote repository is known to be damaged. The old damage could make a good
-    // snapshot fail verification and be discarded. `requireIntact` reports the damage separately.
+    // In a damaged remote repository, even a good new snapshot could fail verification and be discarded. So skip the
+    // verification, and let `requireIntact` report the damage.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -230,9 +230,8 @@ export class Integrity {
   }
 
   /**
-   * Runs `restic check`, or reuses its earlier result. Then verifies any repository files that have changed.
-   * @param depth how much data restic reads to find damaged pack files: everything (`full`), or one day's portion
-   * (`routine`)
+   * Runs `restic check` unless its result is cached, and then verifies the repository files that have changed.
+   * @param depth `full` reads all data. `routine` reads a different part of the data each day.
    */
   #check(depth: 'full' | 'routine'): Async<void> {
     const checked = this.#checked

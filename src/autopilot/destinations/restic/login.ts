@@ -17,8 +17,8 @@ import {RepositoryFolder} from './folder.js'
 const MAX_PASSWORD_BYTES = 4096
 const PASSWORD_INSIDE = 'homelab.password'
 /**
- * The pack file size for remote restic repositories, larger than the default of 16 MiB. Larger pack files make
- * verification cheaper: each file needs its own restic process, which costs as much CPU as uploading 50 MB.
+ * The pack file size for remote repositories; restic's default is 16 MiB. Verification starts one restic process per
+ * pack file, so fewer, larger files save CPU time.
  */
 const REMOTE_PACK_MIB = 64
 const DEFAULT_PACK_MIB = 16
@@ -147,10 +147,7 @@ function copyInside(folder: RepositoryFolder, password: string): void {
   }
 }
 
-/**
- * True if a folder is a mount point, which means that a file stored beside it, such as the repository's password file,
- * is on a different disk.
- */
+/** True if a folder is on a different filesystem than its parent. */
 function isMountPoint(folder: string): boolean {
   const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)
   const own = device(folder)

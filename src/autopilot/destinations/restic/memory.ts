@@ -81,8 +81,8 @@ export class CheckHistory {
   }
 
   /**
-   * The damaged pack files of a remote restic repository. Undefined if there is damage that has not been located yet,
-   * which requires reading the whole repository.
+   * The damaged pack files of a remote restic repository. Undefined if the repository is damaged, but the affected
+   * files are not known yet.
    */
   get damagedPacks(): readonly DamagedPack[] | undefined {
     return this.damage === 'no' ? [] : this.#read('damaged packs', damagedPacksSchema)

@@ -21,8 +21,8 @@ export interface OpenRepository {
 }
 
 /**
- * A placeholder that matches any repository ID. `backup adopt` records it for a remote repository that does not exist
- * yet. The first backup then records the real ID.
+ * A wildcard that matches any repository ID. It is stored for a remote repository that does not exist yet, until the
+ * first backup creates it.
  */
 const ANY_REPOSITORY = ''
 
@@ -95,7 +95,7 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     const key = stateKey(address)
     const repository = yield* newRepository(autopilot, {destination, address})
     const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
-    // If the repository is the same as before, keep its check history, so that known damage is not forgotten.
+    // The repository was not actually replaced, so keep the records of its checks and known damage.
     if (id === state.rootId(key)) return ok()
     state.setRootId(key, id)
     new CheckHistory(state, key).reset()
@@ -146,8 +146,8 @@ function register(
 }
 
 /**
- * Returns the key under which a repository's check results are stored. Users can swap several disks at the same path.
- * The first disk uses the plain key, and each further disk appends its ID.
+ * Returns the database key for a repository's check results. Users can rotate several disks at one mount point, so the
+ * key includes the disk's ID for every disk but the first.
  */
 function memoryKey({state}: Autopilot, {address, local}: RepositoryLocation): string {
   const medium = local?.marker.medium

@@ -61,8 +61,8 @@ export function listFiles(reading: SnapshotRead, query?: FileQuery): Async<reado
   if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
   const {add, files} = fileCollector(query)
 
-  // Make a non-recursive listing include the parent directories of the backed-up paths. Otherwise, browsing from `/`
-  // would show an empty folder.
+  // When the user browses folder by folder, also list the parents of the backed-up paths. For a backup of /srv/app, `/`
+  // must show `srv`.
   const roots = query?.isShallow ? ['/'] : [...record.paths, METADATA_FOLDER]
   function onNode(node: Node): void {
     const entry = entryOf(node, roots)
@@ -117,8 +117,8 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // The error is not a known sign of damage, but restic's messages vary by version. So still suspect the backup,
-      // unless the error names the restore's target folder.
+      // If restic's error names the folder being restored to, the backup is not at fault. Any other error might mean
+      // damage, because restic's messages vary by version.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is

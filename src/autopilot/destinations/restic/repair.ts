@@ -14,8 +14,8 @@ import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
 /**
- * If more restic packs than this are damaged, skip the search for affected snapshots, because repairing the repository
- * is quicker.
+ * The maximum number of damaged packs to look up with `restic find`. With more, the search would take longer than
+ * repairing the repository.
  */
 const MAX_SEARCHED_PACKS = 100
 /**
@@ -33,8 +33,8 @@ export interface CheckedRepository {
   /** The restic cache to use when checking a remote repository. */
   readonly cache: CheckCache
   /**
-   * A message saying that verification is postponed until the next backup. Listing backups normally verifies changed
-   * repository files, but skips this if it would take too long.
+   * Set if too much of the repository has changed to verify while the user waits. Holds a message saying that the next
+   * backup will verify it.
    */
   unread?: string | undefined
   /** True if this process has checked the repository, and the latest check found that all snapshots are complete. */
@@ -195,8 +195,8 @@ export function snapshotsUsing(repository: Repository, damaged: readonly StoredF
     const find = ['find', '--json', '--no-lock', '--no-cache', '--show-pack-id', '--pack', ...damaged.map(({id}) => id)]
     const {failure: failed, stderr, stdout} = yield* repository.restic.attempt(find)
     if (failed !== undefined) return ok([])
-    // If a pack file was overwritten with another pack's data, `restic find` lists the wrong snapshots. Its output then
-    // names a pack that was not searched for, so discard the result in that case.
+    // If `restic find` mentions a pack file that we did not ask about, its list of snapshots is unreliable. This
+    // happens when one pack was overwritten with the contents of another.
     const indexed = [...stdout.matchAll(/belongs to pack (\w+)/g)].map(([, id]) => id)
     if (indexed.some((pack) => !damaged.some(({id}) => id === pack))) return ok([])
     const mentioned = shortIdsIn(`${stdout}\n${stderr}`)

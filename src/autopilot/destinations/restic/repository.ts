@@ -92,8 +92,8 @@ export class Repository {
   }
 
   /**
-   * Skips the usual test of whether the restic repository is writable. Call this before a write, which would fail
-   * anyway with read-only credentials.
+   * Marks the repository as writable without testing it. Before a write, the test is unnecessary, because the write
+   * itself fails if the repository is read-only.
    */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
@@ -134,16 +134,17 @@ export class Repository {
   }
 
   /**
-   * Replaces the tags of a restic snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared.
-   * The new snapshot is not verified, and anyone who can write to a local repository could swap it for a fake. The
-   * caller must record which signature the new snapshot should have, so that a later check can detect a swap.
+   * Replaces the tags of a restic snapshot, which gives it a new ID. Returns the new snapshot, or undefined if it has
+   * disappeared.
+   * The result is not verified. The caller must record the expected signature, so that a later check can detect a
+   * forged snapshot.
    */
   retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // `restic tag` gives the snapshot a new ID, which we must look up afterwards. Remember the existing IDs, so
-        // that the lookup cannot pick an old, damaged copy of the same snapshot.
+        // `restic tag` gives the snapshot a new ID. Note which IDs exist now, so that the retagged snapshot can be told
+        // apart from older duplicates, which may be damaged.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])

@@ -90,10 +90,7 @@ export interface ResticContext {
   readonly login: Login
   readonly programs: Programs
   readonly clock: Clock
-  /**
-   * True for an immutable repository. restic commands that delete files are then refused, and an incomplete input
-   * stream is never saved as a snapshot.
-   */
+  /** True if nothing may be deleted from the repository. restic commands that delete files then fail with `refused`. */
   readonly isImmutable: boolean
   /** False if restic cannot create a lock file, for example on a read-only disk. */
   canLock(): Promise<boolean>
@@ -232,8 +229,8 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
   }
 
-  // Wait for restic's first output before starting the consumer. If restic fails without output, for example because
-  // the repository is locked, the command can then still be retried.
+  // Once `sink` has started reading, the command cannot be retried. So wait for restic's first output, in case it fails
+  // right away, for example on a locked repository.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
   async function* chunks(): AsyncGenerator<Uint8Array> {

@@ -49,8 +49,8 @@ export const CHECKPOINT = 'homelab-checkpoint'
 
 const SIGNATURE = 'signature'
 /**
- * The tag that marks a restic snapshot as signed before its upload. The tag has a random value, so that every upload
- * gets a different signature.
+ * The tag for restic snapshots whose signature was computed before the data was uploaded. Its value is random, which
+ * makes each signature unique.
  */
 const PRESIGNED = 'presigned'
 /**
@@ -149,8 +149,8 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 }
 
 /**
- * Signs the tags of a restic snapshot before its upload. The signature cannot cover the contents, which are not known
- * yet. An attacker could therefore reuse the signature on a forged snapshot, which `isContested` detects.
+ * Signs a restic snapshot's metadata before the upload, when its contents are not known yet. An attacker could copy
+ * this signature to a snapshot with other contents. `isContested` detects such forgeries.
  */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
@@ -161,8 +161,8 @@ export function signedInAdvance(
 }
 
 /**
- * True if another snapshot has the same signature but different contents, which means that one of the two is forged.
- * Only snapshots signed before their upload can be forged this way, because their signature covers just the metadata.
+ * True if another snapshot has the same signature but different contents, so one of them is forged. A signature made
+ * before the upload covers only metadata, so an attacker can copy it to another snapshot.
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
@@ -174,8 +174,8 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // A signature made before the upload does not cover the snapshot's contents. It stays valid even if `restic rewrite`
-  // or `restic repair snapshots` removes files. So treat such a snapshot as unsigned once it has been rewritten.
+  // A snapshot that was signed before its upload has a signature for its metadata only. `restic rewrite` could remove
+  // files without breaking that signature. So do not trust it on a rewritten snapshot.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
@@ -207,8 +207,8 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
   // for both forms.
   const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
   const fields = {hostname, paths: sorted, tags: tags.toSorted()}
-  // Some snapshots are signed before restic creates them. restic may then reformat the timestamp text and break the
-  // signature, so sign the time as a number.
+  // If a snapshot is signed before restic creates it, sign its time as a number. restic may format the time
+  // differently, which would invalidate a signature of the text.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
 }
@@ -222,8 +222,8 @@ function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
 }
 
 /**
- * Encodes a backup's metadata as restic tags. The tags must fit on a command line, so long lists are shortened. The
- * list of problems is shortened last, because it protects older backups from being pruned after a data loss.
+ * Encodes a backup's metadata as restic tags. Long lists are shortened until the tags fit on a command line. `findings`
+ * is shortened last, because it records which backups must be kept after a data loss.
  */
 function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
   let summary: Summary = defined({baselines, components, findings, warnings})

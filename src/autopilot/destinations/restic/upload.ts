@@ -129,8 +129,8 @@ function upload(
     const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
       const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
-      // If the previous backup copied the files to a staging folder for restic to read, do the same again. Reading them
-      // directly would change the paths that restic sees, so it would reread every file.
+      // If the previous backup went through a staging folder, use one again. Otherwise, restic would see different
+      // paths and reread every file.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)

@@ -44,8 +44,8 @@ const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
  */
 const MAX_LISTED_DIRECTORIES = 100
 /**
- * Options that run restic with Go's default garbage collection, for backups of many small files. The low `GOGC` value
- * used for other restic commands would cost a third more CPU here.
+ * restic normally runs with a low `GOGC` to save memory. Backing up many small files that way takes a third more CPU,
+ * so these options restore Go's default.
  */
 export const TREE_WALK_OPTIONS: RunOptions = {variables: {GOGC: '100'}}
 
@@ -59,8 +59,8 @@ export interface WriteContext {
   /** Collects the IDs of new restic snapshots, so that they can be removed if the backup fails. */
   readonly uncommitted: Set<string>
   /**
-   * The final tags of the new restic snapshot, for repositories in which tags cannot be changed later. If absent, the
-   * snapshot is first tagged as unfinished.
+   * Set if the repository does not allow changing a snapshot's tags later. The snapshot is then created with these
+   * tags, instead of with temporary ones.
    */
   readonly finalTags?: readonly string[]
 }
@@ -89,10 +89,10 @@ interface BackupOutcome extends Outcome {
 }
 
 /**
- * Backs up local files by letting restic read them directly. Files that are deleted during the backup only cause a
- * warning. Fails with `not-found` if a configured path is missing. Also returns the failures of `Restic.run`.
- * @param parent ID of a signed snapshot to base the backup on. It must be trusted, because restic reuses its data for
- * unchanged files. By default, restic would use the newest snapshot, which could be forged.
+ * Backs up local files by letting restic read them directly. Fails with `not-found` if a configured path is missing, or
+ * like `Restic.run`.
+ * @param parent ID of the snapshot from which restic takes the data of unchanged files. It must have a valid signature,
+ * or forged data could end up in the new backup.
  */
 export function writeTree(writing: WriteContext, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
@@ -104,8 +104,8 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
     let outcome = yield* backUp(writing, [...base, ...selection], options)
-    // restic reports an incomplete backup if files vanish while it runs, but also if the parent snapshot is damaged. If
-    // no files vanished, retry without a parent.
+    // The exit code "incomplete" can mean that files vanished during the backup, or that restic's parent snapshot is
+    // damaged. If no files vanished, assume damage and retry as a full backup.
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
@@ -233,8 +233,8 @@ export function backUp(writing: WriteContext, args: readonly string[], options: 
 }
 
 /**
- * True if restic has named every changed directory, and there are only a few. Listing just those is then faster than
- * listing the whole snapshot.
+ * True if only a few directories have changed, and the output of `restic backup` lists them all. Reading just those is
+ * faster than listing the whole snapshot.
  */
 function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories
@@ -282,9 +282,9 @@ function listSnapshot(
 }
 
 /**
- * Looks up the full ID and metadata of a new snapshot. restic 0.14 prints only an 8-digit ID prefix. Call this right
- * after the backup, before an attacker can forge a snapshot with the same prefix.
- * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has disappeared.
+ * Looks up the full ID and metadata of a new snapshot, because restic 0.14 prints only an 8-digit ID prefix. Call this
+ * right after the backup: given time, an attacker could add a snapshot with the same prefix.
+ * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot is gone.
  */
 export function loadSnapshot(
   {repository, uncommitted}: WriteContext,

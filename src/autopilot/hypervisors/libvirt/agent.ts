@@ -11,9 +11,8 @@ const SCRIPT_MS = 120_000
 const PAUSE_MS = 250
 
 /**
- * Shell command that runs virsh with the request on stdin and with history disabled. Requests can contain tokens, which
- * must not appear in the process list or a history file. When reading from stdin, virsh echoes its input, and its exit
- * code does not show whether the request failed.
+ * Shell command that runs virsh on commands from stdin, with history disabled. This keeps tokens out of the process
+ * list and the history file. The exit code is meaningless in this mode, so callers must check the output.
  */
 const SESSION = 'export XDG_CACHE_HOME=/dev/null; virsh 2>&1 || :'
 

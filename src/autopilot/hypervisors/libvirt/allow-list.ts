@@ -23,8 +23,9 @@ export interface AllowedResources {
 }
 
 /**
- * A rule that allows an XML element in a libvirt VM definition. `contents` allows the element and all its children. A
- * function decides only about the element itself, so its children need their own rules.
+ * Decides whether an XML element is allowed in a libvirt VM definition.
+ * - `'contents'`: allows the element and everything inside it.
+ * - A function: tests only the element. Its children need their own rules.
  */
 type Rule = 'contents' | ((element: Element, allowance: AllowedResources) => boolean)
 

@@ -116,8 +116,8 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
     // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Passthrough devices are never backed up, but older homelab versions did not list them as skipped. Avoid a false
-  // "newly skipped" warning in the first backup after an upgrade. Backups by those versions have no VM UUID.
+  // Backups by older homelab versions (those without a VM UUID) did not list passthrough devices as skipped. If the
+  // previous backup is one of those, do not warn that these devices are newly skipped.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

@@ -30,8 +30,8 @@ export interface Disk {
   /** The disk's active image, followed by its backing images. Empty if the disk is not stored in a file. */
   readonly images: readonly Image[]
   /**
-   * True if the disk may have more backing images than libvirt lists. The last listed image can name a further backing
-   * file in its own header.
+   * True if libvirt's list of the disk's backing images may be incomplete, so the last image could have a backing file
+   * of its own.
    */
   readonly isOpenEnded: boolean
   readonly isReadOnly: boolean
@@ -87,8 +87,8 @@ function readDisk(element: Element): Disk {
 }
 
 /**
- * Writes a disk's image and all its backing images into the disk's XML element. libvirt then uses this list instead of
- * the backing files named in the image headers.
+ * Writes a disk's full chain of image files into its XML element. This stops libvirt from following the backing file
+ * paths stored inside the images.
  */
 export function setImages(disk: Element, images: readonly Image[]): void {
   const driver = find(disk, 'driver') ?? append(disk, 'driver', {name: 'qemu'})
@@ -110,8 +110,8 @@ export function nvramOf(domain: Element): Image | undefined {
 }
 
 /**
- * Returns the default path of a VM's UEFI variables, or an empty string. It is needed because older libvirt versions
- * omit the path for a stopped VM whose firmware is chosen automatically.
+ * Returns the default path of a VM's UEFI variables file, or an empty string if the default does not apply. Older
+ * libvirt versions can omit this path from a stopped VM's XML.
  */
 function defaultNvramOf(domain: Element): string {
   const isUefi = attribute(find(domain, 'os'), 'firmware') === 'efi'

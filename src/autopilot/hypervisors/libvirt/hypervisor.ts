@@ -61,7 +61,7 @@ export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hy
 /** True if a libvirt VM is defined, and every file that its backup contains still exists on the host. */
 function existsWithDisks(domain: Domain, {components = []}: Backup): Async<boolean> {
   return safeTry(async function* () {
-    // Do not look for the VM's exported XML definition on the host. That file exists there only while a backup runs.
+    // Skip the VM's XML definition. It is backed up from a temporary file, so it is normal for that file to be missing.
     const files = components.filter(
       ({leftOut, name}) => leftOut === undefined && name.startsWith('/') && name !== definitionFile(domain.name),
     )

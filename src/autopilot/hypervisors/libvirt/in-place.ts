@@ -45,8 +45,8 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
           yield* checkOff(service, domain)
-          // The next step exports the VM's current XML definition to a file. Skip it during `--undo` if the file
-          // exists: an interrupted undo may have put the old definition there, and it must not be overwritten.
+          // An interrupted `--undo` may already have put the VM's old XML definition in this file. Do not overwrite it
+          // with the current definition.
           if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
           return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
         }),
@@ -141,10 +141,9 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
-    // On Unraid, allow the restore to write to the VM's folder in /mnt/user/domains. That share must exist: it is
-    // missing while the disk array is stopped.
-    // Allowing the whole share would not work. The share can be a symbolic link, and a restore follows links only in
-    // the parent directories of an allowed path.
+    // On Unraid, let the restore write to the VM's folder in /mnt/user/domains, if that share is available. List the
+    // VM's folder rather than the share: the share can be a symbolic link, and a restore does not follow a listed path
+    // that is itself a link.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
     const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
     const depth = UNRAID_DOMAINS.split('/').length + 1
@@ -166,9 +165,9 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
 }
 
 /**
- * Fails with `refused` if a restore would overwrite a disk of another libvirt VM. Also refuses if the VM was renamed
- * after the backup, because it might be running under its new name.
- * @param own the files that the VM uses now. They may be overwritten even if other VMs share them.
+ * Fails with `refused` if a restore would overwrite a disk of another libvirt VM. That includes the original VM if it
+ * has been renamed.
+ * @param own the current files of the VM being restored, which may always be overwritten
  */
 function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
   return safeTry(async function* () {

@@ -56,8 +56,8 @@ export interface Conversion {
   /** The components of the original VM that are not in the backup. */
   readonly lacks: readonly string[]
   /**
-   * The settings that were removed from the restored VM's definition. Does not include components that are missing from
-   * the backup, which the `lacks` field lists.
+   * The settings that were removed from the restored VM's definition. Components that were never backed up are listed
+   * in `lacks` instead.
    */
   readonly removed: readonly string[]
 }

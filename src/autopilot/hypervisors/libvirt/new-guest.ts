@@ -17,9 +17,8 @@ import {convertDefinition, type Conversion, type FileMove, type NewGuest} from '
 import type {Domain, LibvirtHost} from './virsh.js'
 import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
 
-// A restore first defines an empty placeholder VM to reserve the name, and then writes the VM's files. It tags the VM's
-// metadata, so that a later run can clean up if the restore is killed. The tag is removed when the restore completes,
-// except in restore tests.
+// A restore reserves the VM's name by defining an empty VM, which it marks as temporary. If the restore is killed, a
+// later run finds the marked VM and removes it. A successful restore clears the mark, but VMs of restore tests keep it.
 
 const MARK_NAMESPACE = 'urn:homelab:restore'
 const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`

@@ -6,13 +6,8 @@ import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
-// An overlay is a qcow2 file that receives all writes to a disk, so that the images below it stay unchanged. The
-// autopilot adds one before each update, and a temporary one during a backup:
-//
-// DISK <- DISK.homelab-RUN (update) <- *.homelab (backup)
-//
-// Each update also saves the VM's UEFI and TPM state to a file. Cleanup keeps the overlays that still have such a file,
-// and merges the others into the image below.
+// An overlay is a qcow2 file that receives all writes to a disk, so that the underlying image stays unchanged. The
+// autopilot adds one before an update (`DISK.homelab-RUN`), and a temporary one during a backup (`*.homelab`).
 //
 // Overlays are not registered as libvirt snapshots, because libvirt before 9.9 cannot revert to external snapshots.
 
@@ -102,8 +97,8 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
 }
 
 /**
- * Returns the autopilot's qcow2 overlays at the top of a disk's backing chain, together with that chain. Overlays below
- * a user's own snapshot do not count, because they must stay unchanged. Passes on the failures of `chainOf`.
+ * Returns a disk's qcow2 backing chain, and the overlays that the autopilot has added on top. Leaves out overlays that
+ * a user's snapshot is based on, because they must not change. Passes on the failures of `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')

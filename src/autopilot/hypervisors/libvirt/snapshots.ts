@@ -114,8 +114,8 @@ function keep(domain: Domain, run: string): Async<RollbackPoint> {
     if (allowsInternalSnapshot(definition))
       return domain.virsh('snapshot-create-as', '--name', point.id, '--atomic').map(() => point)
 
-    // An update snapshot consists of qcow2 overlays and a file with the VM's UEFI and TPM state. An in-place restore
-    // removes only the overlays, so delete any orphaned state files.
+    // Earlier snapshots saved the VM's UEFI and TPM state in separate files. Delete the files whose snapshot no longer
+    // exists, as happens after an in-place restore.
     const unused = (yield* savedRuns(domain, definition)).filter((saved) => !runs.includes(saved))
     yield* deleteStates(domain, definition, unused)
     const {nvram, tpm} = yield* firmwareStateOf(host, definition)
@@ -136,8 +136,8 @@ function revertInternal(domain: Domain, {id}: RollbackPoint): Async<void> {
 }
 
 /**
- * Rolls a VM's disks back to before an update. All writes since then are in qcow2 overlays, so this empties the
- * update's overlays and deletes newer ones. The rollback can be repeated later.
+ * Rolls a VM's disks back to before an update, by discarding everything written to their qcow2 overlays since then. The
+ * snapshot is kept, so it can be used again.
  */
 function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
   const {host, name} = domain
@@ -189,8 +189,8 @@ function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): 
     if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? '')))
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
-    // Delete the record of the rollback point first, and merge its qcow2 overlays afterwards. That way, an interrupted
-    // merge cannot leave a half-merged image available for a rollback.
+    // Delete the snapshot's record before merging its qcow2 overlays. Otherwise, if the merge is interrupted, a user
+    // could roll back to a half-merged disk.
     yield* deleteStates(domain, definition, [run])
     return mergeOverlays(domain)
   })

@@ -29,8 +29,8 @@ export class ArchiveCheck {
   update(chunk: Uint8Array): void {
     this.bytes += chunk.length
     for (const piece of this.#splitter.split(chunk)) {
-      // Detect tar's end-of-archive marker by its size. The only other bytes outside of headers and files are padding,
-      // which is always shorter than a block.
+      // A full 512-byte block that is neither a header nor file data must be tar's end-of-archive marker. Padding is
+      // always shorter.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue
       this.#continuesAfterEnd ||= this.#hasEnded

@@ -17,9 +17,8 @@ import {FEATURES, type PluginHost} from './host.js'
 import {shortHash} from './sandbox.js'
 import {importGuest} from './transfer.js'
 
-// A restore first imports the backup as a guest with a temporary name, and renames that guest once it is verified. That
-// way, the hypervisor plugin never overwrites an existing guest. Each attempt uses a new temporary name, so that a
-// resumed restore never mistakes a partial import for a complete one.
+// To avoid overwriting an existing guest, a restore imports the backup under a temporary name, verifies it, and then
+// renames it. Each attempt uses a new name, so a half-finished import is never reused.
 
 /**
  * Matches valid names for a restored guest. The plugin may use the name in paths and command arguments, so it must be
@@ -96,8 +95,8 @@ export function restoreGuest(
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // A restore imports the backup under a temporary guest name. If that guest is gone after an interruption, we cannot
-    // tell whether it was renamed or deleted, so import again.
+    // The backup is first imported as a temporary guest. A resumed restore reuses that guest if it still exists, and
+    // otherwise imports the backup again.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged

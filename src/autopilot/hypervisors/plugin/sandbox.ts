@@ -45,8 +45,8 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
 }
 
 /**
- * Returns the temporary guest for a restore test on a host that is managed by a hypervisor plugin. Disconnecting the
- * guest's network and booting it are one plugin action, so that the guest is never booted while connected.
+ * Returns a restore test's temporary guest on a plugin-managed hypervisor. `isolate` and `start` do nothing here. The
+ * plugin's `test_boot` action does both, so the guest never boots with its network connected.
  */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {

@@ -13,14 +13,13 @@ import {isReplicaAtFault, tryFiles} from '../../sources/unpack.js'
 import {ArchiveCheck} from './archive-check.js'
 import {PluginHost} from './host.js'
 
-// Guest data goes to and from a plugin through a named pipe. Passing /dev/fd/3 would not work: Node creates extra file
-// descriptors as sockets, which cannot be opened by path.
-// Opening a named pipe would block one of Node's worker threads, so a helper process (the relay) opens it and copies
-// the data.
+// Plugins read and write guest data through a named pipe. (/dev/fd/3 would not work: Node makes it a socket, which
+// cannot be opened by path.)
+// Opening a named pipe blocks, so a helper process called the relay handles our end.
 
 /**
- * Shell script that copies a named pipe to stdout. The script also holds the pipe's write end open until stdin closes.
- * This lets the plugin close and reopen the pipe without ending the stream.
+ * Shell script that copies a named pipe to stdout. The plugin may close and reopen the pipe, so the script keeps
+ * reading until its own stdin closes.
  */
 const READ_RELAY = 'exec 3<>"$0" 4<"$0" || exit; cat <&4 3>&- & read -r _; exec 3>&-; wait $!'
 /** Shell script that copies stdin to a named pipe. */
@@ -114,7 +113,8 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
         sentBytes += chunk.length
       }
     })
-    // Close the plugin's input only now, after the whole backup has been read and checked for damage.
+    // The plugin must not see the end of its input before the whole backup has been checked for damage, so close the
+    // input only now.
     stdin.end()
     if (read.isErr() && !isCutOff) cancel()
     const answer = await importing
@@ -143,8 +143,7 @@ function withChannel<T>(
 ): Async<T> {
   const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
     const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
-    // If the shell that copies data through the named pipe is killed, stop its child processes too. Otherwise its `cat`
-    // process would keep running.
+    // Killing the shell would leave its `cat` child process running, so stop that too.
     relay.process.once('exit', (code) => code !== 0 && relay.stop())
     const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})
     relay.stop()

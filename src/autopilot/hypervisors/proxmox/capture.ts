@@ -74,9 +74,8 @@ export function reachableGuest(reads: ClusterReads, service: ServiceSettings): A
 }
 
 /**
- * Checks that a guest is still the one that an earlier backup was made of. Proxmox VE reuses the VMIDs of deleted
- * guests, so backups of a new guest could make the old guest's backups expire. Fails with `conflict` if both the name
- * and the identity (UUID or MAC addresses) have changed.
+ * Fails with `conflict` if the service's VMID now belongs to a different guest, judging by its name and its UUID or MAC
+ * addresses. Without this check, retention would gradually replace the old guest's backups with the new guest's.
  */
 export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Guest, volume: string): Async<void> {
   return safeTry(async function* () {
@@ -86,8 +85,8 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     if (formerName === undefined || formerName === guest.name) return ok()
     const current = yield* pve.repository(GuestRepository).config(guest)
     const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
-    // The VMID now has a different guest name. Compare the UUID or MAC addresses to see if it is still the same guest.
-    // Creation times are unreliable, because clones inherit them.
+    // The guest's name differs from the name in its backup. Either it was renamed, or another guest has taken its VMID.
+    // Compare the UUID or MAC addresses to find out.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
@@ -110,8 +109,8 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // Report a conflict only if the other service really resolves to a guest. It does not if, for example, several guests
-  // share its name.
+  // A second service has this guest's name. If looking up that name fails, e.g. because it is ambiguous, the two
+  // services do not conflict.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} is now used by another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',

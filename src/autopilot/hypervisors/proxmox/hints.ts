@@ -12,8 +12,8 @@ const MORE_OPTIONS = 'For more options, restore the archive directly: homelab pr
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []
   const usable = sentences.filter((sentence) => {
-    // Check only the flags that come before any command name. In "run qm stop --skiplock", the flag belongs to `qm`, so
-    // the autopilot need not support it.
+    // A hint may suggest another command, as in "run qm stop --skiplock". Ignore that command's flags, because the
+    // autopilot does not have to support them.
     const [advice = ''] = sentence.split(NAMES_COMMAND)
     return (advice.match(/(?<!\S)--[a-z-]+/g) ?? []).every((flag) => OWN_FLAGS.has(flag))
   })

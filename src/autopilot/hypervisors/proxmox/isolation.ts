@@ -14,9 +14,8 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The only `lxc.*` option that restore tests keep. Proxmox VE applies this UID mapping to the restored files, so the
- * container cannot access them without it. Restores with an API token do not apply the mapping (pve-container,
- * `create_vm`).
+ * The UID mapping is the only `lxc.*` option that restore tests keep. A restore as root sets file owners according to
+ * this mapping, so the container needs it to access its files (see `create_vm` in pve-container).
  */
 const ID_MAP = 'lxc.idmap'
 const DISK: Readonly<Record<GuestType, RegExp>> = {

@@ -8,9 +8,9 @@ import type {Async} from '../../catalog/payload.js'
 const PREFIX = 'pending tags: '
 
 /**
- * Returns options that put a new container's tags into its notes, until `applyPendingTags` turns them into real tags.
- * The API token cannot set tags at creation: its permission comes from the resource pool, and the container is not a
- * member yet (`assert_tag_permissions` in pve-guest-common).
+ * Returns options that save a new container's tags in its notes, for `applyPendingTags` to apply later. The API token
+ * may only tag guests in its resource pool, and a container that is still being created is not in the pool yet
+ * (`assert_tag_permissions` in pve-guest-common).
  */
 export function pendingTags(tags: readonly string[]): Record<string, string> {
   return {description: PREFIX + tags.join(';')}

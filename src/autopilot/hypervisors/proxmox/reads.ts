@@ -21,9 +21,8 @@ class Batches {
 }
 
 /**
- * Caches cluster requests during one pass over all services. Each request is sent once, and its response or failure is
- * reused until the pass ends. Operations that write, delete or restore do not share the cache, so they always see the
- * current state.
+ * Caches the cluster's API responses and failures during one pass over all services. Operations that change something
+ * do not share this cache, because they need current data.
  */
 export class ClusterReads {
   readonly #answers = new Map<string, unknown>()
@@ -43,8 +42,8 @@ export class ClusterReads {
   }
 
   /**
-   * Finds the guest of a service. The first guest is requested on its own. For any further guests, the cluster's guest
-   * list is fetched once and cached. Returns the failures of `GuestService.find`.
+   * Finds the guest of a service. When several guests are looked up, the cluster's guest list is cached to save
+   * requests. Returns the failures of `GuestService.find`.
    */
   guest(service: ServiceSettings): Async<Guest> {
     const {pve} = this
@@ -115,9 +114,9 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups of a service's guest on a storage. May omit backups whose notes do not name the service.
-   * The first guest is queried alone, as a quick test that the storage responds. Later guests share one listing of the
-   * whole storage. If that times out, they are queried alone too.
+   * Lists a guest's backups on a storage. May omit backups whose notes lack the service name.
+   * The first call queries just one guest, to test quickly that the storage responds. Calls for other guests share one
+   * listing of the whole storage if possible.
    */
   guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])

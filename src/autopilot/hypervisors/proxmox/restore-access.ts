@@ -9,8 +9,8 @@ import {ClusterReads} from './reads.js'
 import {nodeShell} from './volume-files.js'
 
 /**
- * Some guests can only be restored by root. Returns those for which the autopilot has no root access, through either
- * the API or SSH. If a guest's node is offline, tests another node. Returns undefined if the cluster is unreachable.
+ * Returns the guests that the autopilot could not restore because it lacks root access, both through the API and over
+ * SSH. Returns undefined if the cluster is unreachable.
  */
 export async function unrestorableGuests(
   autopilot: Autopilot,
@@ -22,8 +22,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // An autopilot that runs in its own container may overwrite only the guests that `restore_in_place` allows. Check
-    // its access for those guests only. The administrator restores the others with their own login.
+    // When the autopilot runs in its own container, check only the guests that its `restore_in_place` setting allows.
+    // It is not meant to have restore access to the others.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)

@@ -32,8 +32,8 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // Some guest settings can be restored only by root, and the usual error then suggests setting up SSH. If
-  // `deploy.restore_as_root` forbids the restore anyway, report that instead.
+  // When a restore needs root, the default error suggests setting up SSH. That would not help if
+  // `deploy.restore_as_root` is off, so point to that setting instead.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -163,8 +163,8 @@ function restore(
     }
 
     const guest = yield* restored
-    // Print the restore's warnings now. The preview could not show them, because the archive had not been uploaded to a
-    // Proxmox storage yet.
+    // Warnings normally appear in the restore's preview. If the archive had to be uploaded to Proxmox first, they were
+    // not known then, so print them now.
     if (isStaged) for (const warning of guest.warnings ?? []) options.onWarning?.(warning)
     return ok(guest)
   })
@@ -185,8 +185,8 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // When a restore is resumed, the backup ID may already be a Proxmox volume ID. Older homelab versions saved it that
-    // way after uploading the backup. No new upload is needed then.
+    // Older homelab versions replaced the backup ID with a Proxmox volume ID once the archive was on a Proxmox storage.
+    // When resuming such a restore, use that volume directly.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

@@ -146,8 +146,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // A deployed autopilot has a restricted API token. Skip storages on which it lacks privileges, because it could
-      // not see an archive that was uploaded there.
+      // In its own container, the autopilot has a restricted API token. Upload only to storages that this token can
+      // access, or the archive would be invisible to it.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

@@ -83,8 +83,8 @@ export class TestGuests extends Service {
   }
 
   /**
-   * Waits for the Proxmox tasks that are still restoring test guests, for example after the autopilot was killed. Test
-   * guests are found by their tags, which they get only when the restore task ends.
+   * Waits until Proxmox has finished restoring all test guests. A guest has no tags until its restore ends, so a search
+   * by tag would miss it.
    */
   private finishRestores(): Async<void> {
     const running = this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MAX_TASKS})
@@ -110,8 +110,8 @@ export class TestGuests extends Service {
    * the guest is stopped or deleted.
    */
   async original(service: ServiceSettings): Promise<OriginalGuestFacts> {
-    // The defaults for when the original guest cannot be inspected. For a VM, it is then unknown whether the test can
-    // run commands, because that needs a guest agent. Containers need no agent.
+    // The result to return if the original guest cannot be inspected. For a VM, we then do not know whether it has a
+    // guest agent that can run commands.
     const unseen: OriginalGuestFacts = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -179,8 +179,8 @@ export class TestGuests extends Service {
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // Only VMs may be restored as root over SSH, which those with PCI passthrough need. For containers, root would
-      // bypass Proxmox VE's permission check for privileged containers, so they always use the API.
+      // Some VMs, such as those with PCI passthrough, must be restored as root over SSH. Never do that for containers:
+      // it would bypass Proxmox VE's permission check for privileged containers.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},

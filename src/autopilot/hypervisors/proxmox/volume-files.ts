@@ -17,7 +17,10 @@ export interface VolumeFile {
   readonly volume: string
 }
 
-/** The commands that can process a backup file on its Proxmox node while the file is being read. */
+/**
+ * How a Proxmox node processes a backup file before sending the result: skip to an offset, hash the first bytes, or
+ * decompress.
+ */
 export type Filter =
   | {readonly kind: 'from'; readonly start: number}
   | {readonly kind: 'prefix-checksum'; readonly bytes: number}
@@ -88,8 +91,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // If the consumer failed in the middle of the stream, report its error. If the stream had already ended, check for
-    // a read error first, because truncated input might be the real cause.
+    // If `sink` failed before its input ended, report that error now. A failure after the end may be due to truncated
+    // input, so the code below checks for a read error first.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

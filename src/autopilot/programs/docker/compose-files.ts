@@ -55,8 +55,8 @@ export function applicationPaths(
       // If a Compose service has no container yet, its bind-mounted folders are allowed to be missing. Docker creates
       // them only at the first start.
       ...notCreated.flatMap(({binds}) => binds),
-      // For a Portainer stack, back up the parent folder of relative bind mounts such as `./data`. Listing each mount
-      // as its own path would cause a false alert whenever one is empty.
+      // Portainer keeps a stack's relative bind mounts, such as `./data`, in one folder. Back up that folder as a
+      // whole. Otherwise, an empty mount would be mistaken for an unmounted disk.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
       ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
     ]
@@ -83,7 +83,7 @@ export function applicationPaths(
 
 /**
  * Returns the host paths of an application's Docker volumes.
- * @param required Compose services that currently have no container. The call fails if one of their volumes is missing.
+ * @param required Compose services whose volumes must exist; a missing volume fails with `not-found`
  */
 function volumePaths(
   application: Application,

@@ -73,10 +73,7 @@ export interface Mount {
 export interface Container {
   readonly id: string
   readonly name: string
-  /**
-   * The name of the container's Compose service. Absent if Compose did not create the container, even if it has a
-   * Compose project label.
-   */
+  /** The name of the container's Compose service. Absent if Compose did not create the container. */
   readonly service?: string
   /** Name of the Compose project that the container belongs to. */
   readonly project?: string
@@ -182,7 +179,7 @@ function problemOf({isJob, isOptional, name}: ComposeService, container: Contain
   }
 }
 
-/** Returns the local name under which the most recently pulled version of a Docker image is tagged. */
+/** Returns the local tag for a newly pulled Docker image, e.g. `homelab-new/postgres:16` for `postgres:16`. */
 export function newImageMark(image: string): string {
   const at = image.lastIndexOf('/') + 1
   // Replace the colon before a registry port, because Docker would read it as the start of the tag.
@@ -198,8 +195,8 @@ export function keptImages(service: string): string {
 }
 
 /**
- * Returns `homelab-waiting/SERVICE`, the local name for Docker images that are pulled but still too new to install
- * (`min_age`). Each image is tagged with its own ID.
+ * Returns `homelab-waiting/SERVICE`. Pulled Docker images are kept under this name until they are old enough to install
+ * (`min_age`).
  */
 export function waitingImages(service: string): string {
   return `homelab-waiting/${nameComponent(service)}`

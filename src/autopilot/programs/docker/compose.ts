@@ -42,7 +42,10 @@ export interface LocatedProject {
   readonly invocation: ComposeInvocation
   /** The project's Compose files, env files and folders that do not exist on the host. */
   readonly missing: readonly string[]
-  /** All containers on the Docker host. Their `isFinishedJob` field is not set. */
+  /**
+   * All containers on the Docker host, including those of other projects. `isFinishedJob` is not computed for this
+   * list.
+   */
   readonly hostContainers: readonly Container[]
 }
 
@@ -100,9 +103,8 @@ export async function locateProject(
     const {invocation = byDefault} = loadProjectMemory(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // If a missing Compose file has a standard name such as docker-compose.yml, assume that it was renamed to another
-    // standard name, such as compose.yaml. A wrong guess is caught later: the project is not started if its mounts have
-    // changed.
+    // A missing docker-compose.yml was probably renamed to another default name, such as compose.yaml, so let Compose
+    // find it. This is safe, because the project is not started if its mounts have changed.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -199,8 +201,8 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = loadProjectMemory(location, programs)
-  // Remember the mounts of Compose services whose containers are gone. This code may run in the middle of `docker
-  // compose down`, so a missing container does not mean that its service was removed from the project.
+  // If a Compose service has no container right now, keep the mounts that were saved for it earlier. The service may
+  // still be part of the project, for example during `docker compose down`.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.

@@ -89,9 +89,8 @@ function lostVariables(
 }
 
 /**
- * Finds the variables that Compose files use but no env file defines. For the Compose service `web`:
- * - `image: app:$TAG` gives the map entry `web` → `TAG`.
- * - The environment entry `TZ=$ZONE` gives `web TZ` → `ZONE`.
+ * Finds the variables that Compose files use but no env file defines. The map's key says where each variable is used:
+ * `SERVICE` for a service's image name, or `SERVICE NAME` for its environment entry NAME.
  */
 function undefinedVariables(
   {host, invocation}: ComposeProject,

@@ -133,8 +133,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a container that manages Docker, such as Portainer. Compose files are trusted only from such containers. The
- * autopilot runs them as root, so any other container could take over the host by planting one.
+ * True for a container that manages Docker, such as Portainer. Only such containers may supply Compose files, because a
+ * malicious Compose file can gain root access to the host.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>
@@ -152,8 +152,9 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Infers the directory in which Compose v1 was run, because the paths in its labels are relative to it. Unknown folder
- * names become `_`: the project `/srv/app` with the file `../compose.yml` gives `/srv/app/_`.
+ * Infers the directory in which Compose v1 was run, because the paths in its container labels are relative to it. For
+ * example, `../compose.yml` means that it ran in some subfolder of the project. The placeholder `_` stands for that
+ * subfolder's unknown name.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')

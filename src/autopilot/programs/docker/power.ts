@@ -46,8 +46,8 @@ export function startApplication(service: DockerService, programs: Programs): Re
       yield* await programs.run({...project.program, args, host})
     }
 
-    // By default, a container that Compose did not create is started only if it has a restart policy. Without one, it
-    // might be a job that must not run twice, such as a Nextcloud AIO restore.
+    // A non-Compose container without a restart policy may be a one-off job, such as a Nextcloud AIO restore. Running
+    // it again could do harm, so by default it is not started.
     const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
       if (stopped.includes(name) || service.container !== undefined) return true
       return own === undefined ? restarts : project === undefined && isFinishedJob !== true

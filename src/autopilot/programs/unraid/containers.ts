@@ -12,15 +12,14 @@ type Async<T> = ResultAsync<T, Failure>
 const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
 
 /**
- * Shell script that recreates a container by running one of Unraid's scripts. It keeps running if the connection is
- * lost.
+ * Shell script that recreates a container with one of Unraid's own scripts, and survives a lost connection.
  * $1: Unraid's script, $2: container, $3: image tag, $4: the image that the tag should point to
  *
- * It works around these problems in Unraid's scripts:
- * - They set no exit code and may print passwords, so their results are discarded.
- * - `rebuild_container` kills the container, so it is stopped cleanly first.
- * - `update_container` force-deletes the old image, which a rollback needs. To prevent that on all Unraid versions, the
- * tag is moved first, and a temporary container keeps the old image in use.
+ * Unraid's scripts need these workarounds:
+ * - They may print passwords, so discard their output.
+ * - `rebuild_container` kills the container, so stop it cleanly first.
+ * - `update_container` deletes the old image, which a rollback needs. To protect that image, move the tag off it first
+ * and create a temporary container from it.
  */
 const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
 [ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
@@ -89,9 +88,9 @@ export function checkRecreatable(server: Server, name: string): Async<void> {
 }
 
 /**
- * Recreates a container from its Unraid template, and returns it, running or stopped. Fails with `task-failed` if it
- * has the wrong image. Uses Unraid's own scripts, because they also set up Tailscale hooks and routes.
- * @param script the Unraid script to run. `update_container` pulls first, so it may use a newer image than `imageId`.
+ * Recreates a container from its Unraid template, and returns it. Uses Unraid's own scripts, which also set up
+ * Tailscale. Fails with `task-failed` if the new container has the wrong image.
+ * @param script the script to run. `update_container` may pull a newer image than `imageId`.
  */
 export function recreateContainer(
   server: Server,
@@ -108,8 +107,8 @@ export function recreateContainer(
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
-    // Recreating the container failed, so move the image tag back to the container's current image. Otherwise the next
-    // edit in Unraid's web interface would install the new image without a health check.
+    // The container could not be recreated, so point the Docker tag back at the image that it still uses. Otherwise,
+    // editing the container in Unraid would switch it to the new image without a health check.
     if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,

@@ -72,9 +72,8 @@ export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): st
 }
 
 /**
- * Finds Unraid paths that refer to the same files, such as /mnt/user/appdata and /mnt/cache/appdata. Maps each
- * redundant path to the path to use instead. /mnt/user is preferred, because it includes the files of all disks.
- * Folders with the same name on two different disks are not duplicates.
+ * Unraid shows the same files under several paths. This maps each redundant path to the path that covers it. For
+ * example, /mnt/cache/appdata maps to /mnt/user/appdata, which combines the files of all disks.
  */
 export function duplicatePaths(paths: readonly string[]): Map<string, string> {
   const rank = (path: string): number => MERGED.toReversed().indexOf(split(path)!.mount)

@@ -85,8 +85,8 @@ function diskOf(slot: string, values: IniSection): Disk {
 }
 
 /**
- * True for an Unraid array slot with no disk assigned. Unraid's status "disabled" is ambiguous: a parity slot has it
- * when unused, but a data slot has it when its disk is being emulated from parity.
+ * True for an Unraid array slot with no disk assigned. Unraid reports an unused parity slot as "disabled". A disabled
+ * data slot is not empty: its disk has failed or is missing.
  */
 function isEmptySlot({id, status, type}: Disk): boolean {
   return status === 'DISK_NP' || (status === 'DISK_NP_DSBL' && type === 'Parity' && id === '')

@@ -95,8 +95,8 @@ export function templateDrift(
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`
-    // Search the whole Unraid template for the mount, because `ExtraParams` can define mounts too. Outside /mnt, Unraid
-    // adds mounts of its own, so those need not be in the template.
+    // An Unraid template can also define mounts in `ExtraParams`, so search its whole text. Ignore mounts outside /mnt,
+    // because Unraid adds some of those automatically.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
     if (!isMentioned && source.startsWith('/mnt/')) return `the Unraid template of ${name} does not mount ${source}`
   }

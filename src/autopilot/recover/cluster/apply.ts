@@ -19,8 +19,8 @@ import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
 
 /**
- * A recovery changes an existing resource only if it is of one of these kinds. Some of them always exist, such as
- * `cluster`. Others only get entries added, such as `pool`.
+ * The kinds of resources that a recovery may modify if they already exist in the new cluster. For example, it may add
+ * guests to an existing `pool`.
  */
 const UPDATED_KINDS: ReadonlySet<string> = new Set(['acl', 'cluster', 'firewall', 'lxc', 'node', 'pool', 'vm'])
 const BUILT_IN: ReadonlySet<string> = new Set([
@@ -38,10 +38,9 @@ const BUILT_IN: ReadonlySet<string> = new Set([
 const INDIVISIBLE_KINDS: ReadonlySet<string> = new Set(['backup-job', 'realm', 'storage', 'token'])
 
 /**
- * Restores as many cluster resources as possible, skipping those that fail. Safe to repeat. Fails only if the run is
- * interrupted or the cluster stops answering.
- * @param settings `settings.staged` tracks network changes that are not applied yet. It must be stored on disk (see
- * `stagedRecords`), so that a resumed run can apply them.
+ * Restores cluster resources, skipping those that fail. Safe to repeat. Fails only if the run is interrupted or the
+ * cluster stops answering.
+ * @param settings its `staged` field must save pending network changes to disk, so that a resumed run can apply them
  */
 export function applyLeniently(
   pve: Pve,
@@ -182,8 +181,8 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // If a setting refers to something that does not exist, an earlier recovery attempt may have created the resource
-    // without it. Report that missing reference instead of "already exists".
+    // An existing resource may differ from its backup only because the backup refers to something missing, such as a
+    // storage. In that case, report what is missing instead of the difference.
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
@@ -206,8 +205,8 @@ class LenientRun {
     }
 
     this.note(resource, {message: `the ${key} setting is only partly restored: ${message}`})
-    // Drop only the references to things that do not exist. For example, a user stays in their other groups if one
-    // group is missing.
+    // If the setting is a list, remove only the missing item. For example, if one of a user's groups does not exist,
+    // keep the other groups.
     const references = kindOf(resource).references?.(resource.id, settings) ?? []
     const missing = references.find((target) => target.key === key && message === `${titleOf(target)} does not exist`)
     const items = splitList(settings[key])

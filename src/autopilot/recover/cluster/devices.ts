@@ -20,8 +20,8 @@ export interface Host {
 export interface MissingResource {
   readonly reason: string
   /**
-   * True if the missing device or file stays in the restored guest's configuration. For example, an unplugged USB
-   * device can stay, because the VM starts without it.
+   * True if the recovery only warns about the missing device or file, instead of removing it from the guest's
+   * configuration. An example is an unplugged USB device.
    */
   readonly isKept?: boolean
 }

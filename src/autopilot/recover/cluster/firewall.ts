@@ -66,11 +66,9 @@ export function firewallStaysOff(reason: string): Note {
 }
 
 /**
- * Returns why the saved firewall rules could lock the user out, or undefined if they cannot.
- * Proxmox VE applies, in this order (see `enable_host_firewall` in PVE::Firewall):
- * 1. The user's rules.
- * 2. A built-in rule that allows the web interface and SSH from `local_network` (by default, the node's network).
- * 3. The default policy.
+ * Returns why the saved firewall rules could lock the user out, or undefined if they are safe.
+ * Proxmox VE allows the web interface and SSH from `local_network` even if the default policy drops traffic. But the
+ * user's own rules take precedence (see `enable_host_firewall` in PVE::Firewall).
  */
 function lockOutRisk(
   cluster: Settings,
@@ -101,8 +99,8 @@ function lockOutRisk(
 }
 
 /**
- * True if a backed-up firewall rule could block the web interface or SSH. A rule counts even if it is limited to
- * certain source addresses, because addresses have probably changed in the new cluster.
+ * True if a backed-up firewall rule could block the web interface or SSH. The rule's source addresses are ignored,
+ * because the new cluster probably uses different ones.
  */
 function canBlockAccess(rule: Row): boolean {
   const {action, enable, macro, proto = 'tcp', type} = rule

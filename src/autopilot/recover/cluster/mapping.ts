@@ -66,8 +66,8 @@ const listOf = (names: readonly string[]): string => [...new Set(names)].sort().
 export interface NodeMap {
   readonly mapping: readonly NameMapping[]
   /**
-   * Returns the node that replaces a node of the lost cluster. For an unknown or empty name, returns the node with the
-   * most memory.
+   * Returns the new node that replaces the node named `old`. If there is no mapping for that name, returns the node
+   * with the most memory.
    */
   of(old: string): TargetNode
 }

@@ -32,8 +32,8 @@ function managementBridge(interfaces: Interfaces, address?: string): string | un
 }
 
 /**
- * True if the node's management connection uses this interface. That applies to the management interface, its
- * underlying ports, and interfaces with the same VLAN tag.
+ * True if the connection to the node depends on this network interface, or uses the same VLAN tag. An example is a port
+ * of the bridge that has the node's IP address.
  */
 function carriesManagement({address, interfaces}: TargetNode, name: string, settings: Settings | undefined): boolean {
   const tagOf = (other: string, values: Settings | undefined) => impliedByName(other)['vlan-id'] ?? values?.['vlan-id']

@@ -160,8 +160,8 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
 }
 
 /**
- * Replaces the old node names in a Proxmox resource mapping. Merging several old nodes into one can produce duplicates.
- * So only one entry is kept per node, or per node and device address for PCI.
+ * Replaces the old node names in a Proxmox resource mapping. If several old nodes become one new node, removes the
+ * resulting duplicate entries.
  */
 function withMappedEntries(resource: SavedResource, nodes: NodeMap): SavedResource {
   const entries = new Map<string, string>()

@@ -57,8 +57,8 @@ export class BypassFinder {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // An address on this machine might be a tunnel to a remote server. Assume that it is if the config file says that
-    // the destination is at another site.
+    // If a destination has a localhost address but is configured as off-site, assume that the address is a tunnel to a
+    // remote server.
     const isTunnel = address.with.includes(THIS_MACHINE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
@@ -104,8 +104,8 @@ export class BypassFinder {
         reason: `an intruder could use the login for the destination ${other.name} to access the server that hosts ${name}`,
       }
 
-    // The backup server might itself be a guest on a hypervisor that the attacker controls. Most guests' IP addresses
-    // are unknown, so we cannot check. Report this risk unless the server is off-site or has a `place` setting.
+    // The backup server could be one of the user's own VMs, which an intruder on the hypervisor could wipe. We cannot
+    // detect that, so warn unless the server is off-site or the config file gives its location (`place`).
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     const hypervisor = nodes.length > 0 ? 'the cluster' : 'an ESXi host'
     return {

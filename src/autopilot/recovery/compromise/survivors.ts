@@ -22,30 +22,27 @@ const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected
 interface SurvivingReplica {
   readonly target: Target
   readonly receipt: Receipt
-  /** Set if the backup might not survive the attack after all. The text gives the reason. */
+  /** The reason why this backup might not be safe from an attacker. Absent if there is no such doubt. */
   readonly doubt?: string | undefined
 }
 
 /** The result of simulating an attack on one destination: a backup that would survive, or the reason why none would. */
 type Outcome = SurvivingReplica | {readonly problem: string}
 
-/**
- * Where `autopilot recover` can get the config file after an attack: from the copy stored with the backups (recovery
- * bundle), or from a printout (recovery kit).
- */
+/** A recovery bundle or printed recovery kit from which `autopilot recover` can get the config file after an attack. */
 interface RecoverySource {
   readonly name: string
   /** A hint that tells the user how to bring this recovery bundle or printed recovery kit up to date. */
   readonly update: string
   /**
-   * True if this source is a printed recovery kit, or a recovery bundle for whose destination a kit was printed. The
-   * user then has the credentials of the Proxmox storages.
+   * True if the user would have a printed recovery kit when recovering this way. The kit holds the credentials of the
+   * Proxmox storages.
    */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /**
-   * Which services are copied to which destinations, as `service@destination`, according to the config file saved for
-   * recovery. Undefined if an older homelab version saved it.
+   * The backup copies that a recovery would know about from the saved config file, each as `service@destination`.
+   * Undefined if an older homelab version saved that file.
    */
   readonly targets: readonly string[] | undefined
 }
@@ -67,8 +64,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // Collect the destinations to suggest for `recovery-kit --destination`. Local folders qualify too. A kit for a local
-  // folder can include the config file, so it still leads to the backup server after an attacker erases the folder.
+  // Collect the destinations to suggest for `recovery-kit --destination`. Include local folders, even though an
+  // attacker could erase them. Their printed kit is still useful, because it can contain the config file.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -146,8 +143,8 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
         ? `to print a new kit: homelab autopilot recovery-kit --destination ${destination}`
         : 'to print a new kit: homelab autopilot recovery-kit',
       hasKit: true,
-      // A recovery kit either holds the passwords itself, or only gives access to one backup destination. Assume that
-      // the first kind has all current passwords.
+      // A recovery kit that does not point to a backup destination contains the passwords itself. Assume that they are
+      // up to date.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -166,8 +163,8 @@ function onServer(autopilot: Autopilot, target: Target, reach: BypassFinder): Ou
 }
 
 /**
- * Returns a destination's backups on unplugged disks, which an attacker cannot reach. The user may rotate several
- * disks. The result has at most one backup for the disk used last, and one for all the others.
+ * Returns the backups that would survive an attack because their disk is unplugged. There are at most two: one from the
+ * disk used last, and one from any other disk that the user rotates with it.
  */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot
@@ -185,8 +182,8 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (last !== undefined) outcomes.push({target, receipt: last, doubt: whyUnseen(autopilot, target)})
   const other = catalog.replicasOnOtherMedia(target).find((replica) => isUsable(assess(replica)))?.receipt
   if (other !== undefined) {
-    // The user may rotate several backup disks. A disk that is long overdue to be reconnected may have been thrown
-    // away, so mark its backups as doubtful.
+    // Users who rotate backup disks reconnect each one regularly. Do not rely on a disk that is long overdue, because
+    // it may no longer exist.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined

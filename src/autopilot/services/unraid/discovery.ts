@@ -94,8 +94,8 @@ export function dockerService(application: DiscoveredApplication): Found {
 }
 
 /**
- * Discovers the VMs on an Unraid server, and saves their disk folders in the settings. A restore needs this list,
- * because it writes only to known folders and cannot look them up for a deleted VM.
+ * Discovers the VMs on an Unraid server. Each VM's disk folders are saved as its `backup_paths`, so that a restore
+ * knows where it may write even after the VM is deleted.
  */
 function virtualMachines(
   server: string,

@@ -49,10 +49,8 @@ export function membersOf(record: ApplicationRecord, {host, programs}: Docker): 
 }
 
 /**
- * Recreates an application's containers as the backup recorded them, without starting them. Returns warnings, or the
- * failure of a Docker call.
- * Compose would not give identical containers: image tags may have moved, anonymous volumes would be new, and the
- * user's shell variables are gone.
+ * Recreates an application's containers as the backup recorded them, without starting them. Does not use Compose, which
+ * could pick different images, volumes or variables. Returns warnings, or the failure of a Docker call.
  * @param images maps each image ID in the backup to the ID on this host
  */
 export function recreateContainers(
@@ -63,8 +61,8 @@ export function recreateContainers(
   return safeTry(async function* () {
     const warnings: string[] = []
     let present = yield* membersOf(record, daemon)
-    // Remove the containers that differ from the backup, and repeat until none is left. Repeating is needed because
-    // removing a container also breaks any container that shares its network.
+    // Remove the containers that differ from the backup. This breaks any containers that share their network, so loop
+    // to remove those too.
     for (;;) {
       const definitions = yield* readDefinitions(present, daemon)
       const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
@@ -97,8 +95,8 @@ export function isOutdated(
 }
 
 /**
- * Removes a container, but keeps its volumes. A container created with `docker run` is only renamed, because without a
- * Compose file, removing it would lose its settings for good.
+ * Removes a Compose container, but keeps its volumes. Any other container is renamed instead, because it may hold the
+ * only copy of its settings.
  */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])

@@ -91,8 +91,8 @@ export function locateTargets(
   daemon: Docker,
 ): Async<ReadonlyMap<string, Target>> {
   return safeTry(async function* () {
-    // A container might access its data through a symbolic link. Follow the link as it is now, because its target might
-    // have moved to another disk since the backup.
+    // If a container reaches its data through a symbolic link, restore to the link's current target. The data may have
+    // moved to another disk since the backup.
     const links = record.links.filter(({path}) => !storedPaths.some((stored) => isWithin(path, stored)))
     const existing = yield* query(EXISTING, ['sh', ...links.map(({path}) => path)], daemon.host, daemon.programs)
     const located = storedPaths.map((stored) => {

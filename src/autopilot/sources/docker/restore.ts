@@ -93,8 +93,8 @@ function preview(context: Context, components: readonly string[]): Async<Restore
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // Inspect only the paths that the application still uses. Other backed-up paths are simply listed as replaced,
-    // because finding out more would require reading the backup.
+    // The backup may contain paths that the application no longer uses. Assume that the restore will replace them,
+    // because checking would require reading the backup.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -260,8 +260,8 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
     const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
-    // A restore may write only to the service's own paths. Looking those up fails if a volume or folder is missing, so
-    // also allow the paths that its containers mount.
+    // Also let the restore write to the paths that the service's containers mount. The normal lookup of its paths is
+    // not enough, because it fails if a volume or folder is missing.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
     const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]

@@ -8,9 +8,9 @@ import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
- * Suffix of a marker file: if `PATH.homelab-restore` exists, a restore may overwrite PATH even if it is protected. The
- * user creates the marker to give permission. A restore also creates it while running, so that it can be retried after
- * an interruption.
+ * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates
+ * `/etc/app.homelab-restore` to allow restoring `/etc/app`. A running restore also creates markers, so that a retry may
+ * overwrite its half-restored files.
  */
 export const PERMIT = '.homelab-restore'
 
@@ -72,10 +72,7 @@ export interface HostState {
 export interface Roots {
   /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
-  /**
-   * The backed-up paths that are not restored. If one of them contains a data folder of the application, that subfolder
-   * is still restored.
-   */
+  /** The backed-up paths that the restore skips, apart from any subfolders that hold the application's own data. */
   readonly kept: readonly string[]
   /**
    * The host paths that get a `.homelab-restore` marker file during the restore. After an interruption, the marker
@@ -100,8 +97,8 @@ function ownPaths(record: ApplicationRecord): string[] {
 }
 
 /**
- * Returns the paths that a restore might replace: the top-level paths of the backup, and the application's data folders
- * inside them.
+ * Returns the paths that a restore might replace: each backed-up path, such as `/srv/app`, and the application's data
+ * folders below it, such as `/srv/app/db`.
  */
 export function candidatePaths(record: ApplicationRecord, storedPaths: readonly string[]): string[] {
   const inner = ownPaths(record).filter((path) => storedPaths.some((stored) => isWithin(path, stored)))

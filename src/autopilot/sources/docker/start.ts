@@ -62,14 +62,12 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
     else warnings.push('the backup records no image versions, so the images named in the Compose file were used')
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
-    // Explain that the data was restored but the service does not start. The error from Compose can mislead: if a
-    // container exits immediately, the error names only the containers that depend on it.
+    // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
+    // because it may not name the container that crashed.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // `compose up` skips standalone containers and those in inactive profiles. Start them here if they were running at
-    // backup time.
-    // If all containers of a non-Compose service were stopped at that time, assume that a pre-backup hook stopped them,
-    // and start them all.
+    // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
+    // service had none running, start them all: a pre-backup hook had probably stopped them.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
@@ -121,8 +119,8 @@ function compose({host, program}: ComposeProject, args: readonly string[], {prog
 
 /** Starts the restored containers with `docker compose up`, which follows their dependency order. */
 function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplication, daemon: Docker): Async<unknown> {
-  // Pull only missing images, because `pull_policy: always` would otherwise replace the restored versions with newer
-  // ones. Compose v1 never does that, so it needs no flag.
+  // Override `pull_policy: always`, which would replace the restored images with newer ones. This is not needed for
+  // Compose v1.
   const pull = project.isOld ? [] : ['--pull', 'missing']
   // If the Compose file has inline configs or secrets, Compose must recreate the restored containers. Some versions
   // copy those files only into containers that Compose itself creates.

@@ -81,8 +81,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Fail if the file list lacks a generated file, such as a database dump, or lacks all configured paths. Some of
-      // the paths may be missing, because the user can exclude them.
+      // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
+      // one of the configured paths, because the user may have excluded the others.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }

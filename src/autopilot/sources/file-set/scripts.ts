@@ -11,11 +11,10 @@ export const REQUIRE_TOOLS = String.raw`export LC_ALL=C
   { echo 'GNU stat, GNU xargs or gzip is missing' >&2; exit ${UNSUPPORTED}; }`
 
 /**
- * Shell script that prints the current time, then the metadata of each file to back up. If a file vanishes meanwhile,
- * it warns and exits with code 1.
- *
- * The names come from tar, so that exclude patterns work exactly as in a tar backup. tar reads no contents when it
- * writes to /dev/null. sed and printf undo tar's escaping of the names.
+ * Shell script that prints the current time, then the metadata of each file to back up. Exits with code 1 if a file
+ * vanishes meanwhile.
+ * It lists the files with tar, so that exclude patterns work as in a tar backup. This is fast, because tar reads no
+ * contents when writing to /dev/null.
  * $0: working directory, other arguments: paths and exclude options for tar
  */
 export const LIST = String.raw`${REQUIRE_TOOLS}

@@ -34,11 +34,9 @@ const HEAD = String.raw`${UNPACK}
 printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
 
 /**
- * Shell script that checks a database dump. It prints `damaged` if the dump is damaged, and then the dump's last bytes.
+ * Shell script that checks a database dump. It prints `damaged` if the dump is corrupt or cut off, and then the dump's
+ * last bytes. A missing or outdated pg_restore or unzip does not count as damage.
  * $1: the dump file, $2: its format
- * Errors of pg_restore and unzip count only if they indicate damage, because these tools might be missing or too old. A
- * pg_dumpall dump must have its final "cluster dump complete" line, because a dump cut off between two databases would
- * otherwise look complete.
  */
 const TAIL = String.raw`${UNPACK}
 case $2 in
@@ -119,8 +117,8 @@ interface Output {
 }
 
 /**
- * Runs a shell script once for each list of arguments, over one connection to the host. The script must end its output
- * with a NUL byte. Before that, it prints either nothing or a word and some data, as `WORD:BASE64`.
+ * Runs a shell script once for each list of arguments, over one connection to the host. Each run must print
+ * `WORD:BASE64` or nothing, followed by a NUL byte.
  */
 function runForEach(script: string, calls: readonly string[][], {host, programs}: Host): Async<(Output | undefined)[]> {
   if (calls.length === 0) return okAsync([])

@@ -76,7 +76,8 @@ const FORMATS: readonly DumpFormat[] = [
     start: /^PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;/m,
     isComplete: closedBy(/^COMMIT;$/m, /^BEGIN TRANSACTION;/m),
   },
-  // The fallback for SQL dumps that have no end marker, such as the output of `mysqldump --compact`.
+  // Generic SQL, such as the output of `mysqldump --compact`. It has no end marker, so it counts as complete if it ends
+  // with a whole statement.
   {name: 'sql', isDatabaseDump: false, start: STATEMENT, isComplete: endsWithStatement},
 ]
 

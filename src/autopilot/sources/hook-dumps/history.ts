@@ -84,8 +84,8 @@ export interface DumpScan {
 }
 
 /**
- * Returns the database dumps to record in a backup's metadata: those that the `pre` hook has just written, and those
- * that it was expected to write.
+ * Returns the backup metadata for the database dumps that the user's pre-backup hook writes. It includes dumps that the
+ * hook wrote for earlier backups but skipped this time.
  */
 export function componentsOf(night: DumpScan): Component[] {
   const {checked, known} = night
@@ -123,21 +123,20 @@ function writtenDump(
   night: DumpScan,
 ): Component {
   const writes = before?.writes ?? 0
-  // `streak` counts the consecutive backups that had a fresh database dump. Reset it after a miss, so that a weekly
-  // dump is not expected in every backup.
+  // `streak` counts the consecutive backups that found a new database dump. Reset it once a dump is reported as
+  // missing. Otherwise, a weekly dump would cause an alert every night.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // It normally takes several backups to confirm that a file is a database dump. In a service's first backup, confirm
-  // likely dumps at once, so that the second backup can already report a missing dump.
+  // Normally, a file counts as a database dump once the pre-backup hook has written it twice. In a service's first
+  // backup, once is enough if the file looks like a dump. The second backup can then already report it missing.
   const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}
     : {writes, streak: streak < WRITES_TO_CONFIRM ? 0 : streak}
   const format = files.find((file) => file.format !== undefined)?.format
   const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
-  // Remember a file's path only if the file is likely to be a database dump. Tracking other files would cause a false
-  // missing-dump alert when an application deletes one.
+  // The user gets an alert if any of these paths disappears, so list only files that are probably database dumps.
   const paths = isLikely || counts.writes >= WRITES_TO_CONFIRM ? files.map(({path}) => path) : []
   return {
     name,
@@ -159,8 +158,8 @@ function writtenDump(
 function skippedDump(known: KnownDump, {found, startedAt}: DumpScan): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
-  // If a dump such as `db.sql` is missing, it is overdue. If one such as `db-2026-01-31.sql` is missing, it is not,
-  // because scripts routinely delete old dated dumps.
+  // A dump with a fixed name, such as `db.sql`, should always exist. A dated one, such as `db-2026-01-31.sql`, may be
+  // missing simply because a script cleans up old dumps.
   const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
   const isCoincidence = writes < WRITES_TO_CONFIRM && (newest === undefined || isOverdue || !hasDumpName(name))
   if (writes === 0 || isCoincidence) return undefined

@@ -55,9 +55,9 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
 }
 
 /**
- * Restores the ACLs and extended attributes of files whose contents did not need restoring. The attributes are first
- * unpacked onto empty temporary files and then copied from there, so the host needs neither setfacl nor setfattr.
- * Returns warnings, or the failures of `runCommand`.
+ * Restores only the ACLs and extended attributes of the given files. The host may lack setfacl and setfattr, so this
+ * unpacks empty files with the right attributes and copies the attributes from those. Returns warnings, or the failures
+ * of `runCommand`.
  */
 export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])

@@ -33,10 +33,7 @@ export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: 
   const groupOfInode = new Map<string, string>()
   const inodeOfGroup = new Map<string, string>()
 
-  /**
-   * True if a file is hard-linked to the same files on the host as in the backup. It is compared only with the files
-   * checked so far.
-   */
+  /** True if a file's hard links on the host match those in the backup, judging by the files visited so far. */
   function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
     if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
@@ -112,8 +109,8 @@ function compareContents(site: RestoreSite, tree: Tree): Async<void> {
 }
 
 /**
- * If the restore replaces or removes an SQLite journal file, marks its database for replacement too. The old database
- * and journal are then moved aside together, because a journal is useless on its own.
+ * A restore moves the files that it replaces aside. If one of them is an SQLite journal, this marks its database for
+ * replacement too, so that the two stay together.
  */
 function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   const journals = [...extras]

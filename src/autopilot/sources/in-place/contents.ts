@@ -74,7 +74,10 @@ export function unpack(archive: Chunks, program: Program, {programs}: Host): Asy
   return pipeInto({read}, program, programs)
 }
 
-/** Returns the tar command that extracts a backup's metadata files into a folder, owned by the current user. */
+/**
+ * Returns the tar command that extracts a backup's metadata files into a folder. The files will belong to the current
+ * user.
+ */
 export function metadataProgram(folder: string, {host}: Host): Program {
   return {command: 'tar', args: ['--extract', '--file=-', '--no-same-owner', `--directory=${folder}`], host}
 }

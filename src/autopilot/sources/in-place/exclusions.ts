@@ -45,7 +45,7 @@ function expressionOf(pattern: string): RegExp {
 
 /**
  * Converts a character class in an exclude pattern, such as `[a-z]`, to a regular expression. An unsupported class
- * matches any character, so that a restore leaves too many files untouched rather than too few.
+ * matches any character. Excluding too much is the safer mistake, because a restore leaves excluded files alone.
  */
 function classOf(token: string): string {
   const source = token.replace(/^\[!/, '[^')

@@ -53,8 +53,8 @@ export interface Placement {
 }
 
 /**
- * Decides which paths a restore replaces, and where they are on the host. A parent of a service's folder may be a
- * symbolic link, such as /srv for /srv/photos. Fails with `refused` if any other link would have to be followed.
+ * Decides which paths on the host a restore replaces. Fails with `refused` if it would have to write through a symbolic
+ * link. Links above the service's folders are allowed, such as /srv for /srv/photos.
  * @param contents the files by their paths in the backup. This map is emptied to save memory.
  */
 export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
@@ -179,8 +179,7 @@ function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<v
     if (roots.has(path)) continue
     const parent = parentOf(path)
     const type = tree.get(parent)?.type
-    // Add a missing parent directory to the tree while iterating over it, so that the loop also checks that directory's
-    // parent.
+    // This loop also visits the entries that it adds, so missing grandparent directories are added too.
     if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
     else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
   }

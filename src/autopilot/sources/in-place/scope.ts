@@ -139,8 +139,8 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
 }
 
 /**
- * Returns warnings that the database dumps from the user's `pre` hook must be imported by hand after a restore. Returns
- * none if the autopilot backed up a database server itself, because it restores that automatically.
+ * Returns a warning for each restored database dump that the user must import by hand. These dumps come from the user's
+ * `pre` hook. There are no warnings if the backup includes a database server that is restored automatically.
  */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')

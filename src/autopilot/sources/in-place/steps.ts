@@ -23,17 +23,17 @@ export interface Steps extends RestoreSteps {
 }
 
 /**
- * Returns the folders and files that an in-place restore may write to. Service types that implement `prepareRestore` do
- * not use this function. Returns the failures of `ServiceFiles.restorable` and `ServiceFiles.paths`.
+ * Returns the default list of paths that an in-place restore may write to. A service type can override it with
+ * `prepareRestore`. Returns the failures of `ServiceFiles.restorable` and `ServiceFiles.paths`.
  */
 export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
 }
 
 /**
- * Returns the steps that stop and start a service around a restore. Returns the failures of
+ * Returns the steps that stop a service before a restore and start it afterwards. Passes on the failures of
  * `ServiceFiles.prepareRestore` and `restorableOf`.
- * @param backup undefined if only one file or folder is restored, in which case the service keeps running
+ * @param backup pass undefined to keep the service running, as when restoring a single file or folder
  */
 export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
   const {autopilot, files, service} = context
@@ -63,8 +63,8 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Asy
 }
 
 /**
- * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, the service stays
- * stopped, because its program version might not match the restored data. Fails with a `RestoreFailure`.
+ * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, returns a
+ * `RestoreFailure` and leaves the service stopped. Starting it could run the wrong application version on the data.
  */
 export function whileStopped<T>(
   service: string,

@@ -12,8 +12,8 @@ import {parentOf, rebase} from './tree.js'
 const MAX_NAMES = 200
 
 /**
- * Shell function that changes into a directory, and fails if the path contains a symbolic link. Later commands use
- * relative names, so a link cannot redirect them.
+ * Shell function that changes into a directory, and fails if its path contains a symbolic link. Working from inside the
+ * directory is safe even if an attacker later replaces it with a link.
  */
 export const ENTER = `enter() {
   cd -P -- "$1"
@@ -44,9 +44,9 @@ displace() {
 }`
 
 /**
- * Shell function that creates and enters the private folder in which a restore keeps replaced files. It resets the
- * folder's owner and mode, in case a container has changed them recursively. It ignores errors from the reset, because
- * some filesystems have no owners.
+ * Shell function that creates and enters the folder where a restore keeps the files that it replaces. It makes the
+ * folder private each time, because a container may have run `chown -R` on it. That step is allowed to fail, since some
+ * filesystems have no owners.
  */
 export const OPEN_STORE = `open_store() {
   [ -d "$1" ] || mkdir -p -- "$1"
@@ -103,7 +103,7 @@ export function createDisplacedFolders(
  * failures of `runCommand`.
  */
 export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
-  // A path that was free when the restore began may hold a new file by now. So check every path being restored, and
+  // New files may have appeared since the restore began. To avoid overwriting them, check every target path again and
   // move any existing file aside.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)

@@ -56,8 +56,8 @@ export interface Root {
   /** The backed-up folder that contains the path being restored. The two are often the same. */
   readonly top: ByteString
   /**
-   * True if the restore can save replaced files in the parent of the backed-up folder, as it normally does. False if
-   * that parent is read-only, for example.
+   * A restore normally saves the files that it replaces next to the backed-up folder. False if it cannot, for example
+   * because the parent folder is read-only.
    */
   readonly hasUsableParent: boolean
 }
@@ -135,7 +135,7 @@ export async function checksumEntry(entry: TarEntry, take: Take): Promise<{conte
     for (; position < offset; position += ZEROS.length) hash.update(ZEROS.subarray(0, offset - position))
     for await (const chunk of take(length)) {
       hash.update(chunk)
-      // Count only chunks that are not all zeros as data, because restic restores runs of zeros as sparse holes.
+      // Do not count all-zero chunks. restic restores them as holes in a sparse file, so they need no disk space.
       if (!ZEROS.subarray(0, chunk.length).equals(chunk)) dataBytes += chunk.length
     }
 

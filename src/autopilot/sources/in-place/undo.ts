@@ -38,8 +38,8 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // If every attempt restored the same single file or folder, limit the undo to that path. Otherwise, undo the whole
-    // service.
+    // An interrupted restore can take several attempts, and all of them are undone together. Limit the undo to one path
+    // only if they all restored just that path.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -54,8 +54,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // Do nothing if this restore is no longer the latest, for example because it was already undone. Otherwise,
-    // retrying an undo would also revert the restore before it.
+    // Only the latest restore can be undone. Without this check, retrying a finished undo would revert an older restore
+    // too.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was undone`]})
     const site = siteOf(context, first)
@@ -102,10 +102,10 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
 }
 
 /**
- * Returns the steps that stop and restart a service while a restore is undone. A service that the restore created is
- * not restarted.
- * @param attempt the restore to undo. Undefined for a restore of single files or folders, which is undone without
- * stopping the service.
+ * Returns the steps that stop a service before a restore is undone, and start it afterwards. If the service did not
+ * exist before the restore, it stays stopped.
+ * @param attempt the restore to undo. Undefined if only single files or folders were restored: the service then keeps
+ * running.
  */
 function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): Async<Steps> {
   if (attempt === undefined)

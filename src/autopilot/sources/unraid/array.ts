@@ -42,8 +42,7 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
 }
 
 /**
- * Adds Unraid checks to a service's backup and restore. Both then require the disk array to be started, and treat a
- * share that spans several disks as one folder.
+ * Adapts a service's backup and restore to Unraid. For example, both first check that the disk array is started.
  * @param files absent if the service is not backed up as ordinary files
  */
 export function withArrayChecks(

@@ -47,8 +47,8 @@ export class KeyHosts {
   }
 
   /**
-   * True if this record of an authorized SSH host was made for our autopilot container. The container name must match,
-   * and so must either the config file or the cluster.
+   * True if an entry in the list of SSH hosts belongs to this deployment. Other deployments store their hosts in the
+   * same file.
    */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this

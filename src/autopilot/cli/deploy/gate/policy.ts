@@ -10,7 +10,7 @@ import {deployAllows, type AutopilotSettings} from '../../../settings/settings.j
 import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'
 
-/** One permission of the deployed autopilot's SSH key: a group of operations that the key may run on the nodes. */
+/** A group of operations that the deployed autopilot is allowed to run on the nodes over SSH. */
 export interface NodeGrant {
   /**
    * Describes this SSH permission in the plan that `deploy` prints. The text completes the sentence "the key may …".
@@ -20,7 +20,7 @@ export interface NodeGrant {
   readonly scope: NodeScope
   /** Limits this SSH permission to guests whose config has a line matching each pattern, such as `unprivileged: 1`. */
   readonly guestLines?: readonly string[]
-  /** The reason why this SSH permission is equivalent to root access on the nodes. Absent if it is not. */
+  /** Set if this SSH permission amounts to root access on the nodes. The text explains why. */
   readonly isRootBecause?: string
 }
 
@@ -71,8 +71,8 @@ export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
 function archiveGrants(guests: Guests): NodeGrant[] {
   const {checksumArchive, readAndChecksumArchive, readArchive} = NODE_OPERATIONS
   const backedUp = guests.withPrivileges('backups')
-  // The SSH key needs read access to container backups even if no copies are configured, because listing and restoring
-  // single files reads the archives.
+  // The SSH key reads backup archives for two purposes: to copy them to other destinations, and to list or restore
+  // single files of a container.
   const read = [...guests.withNodes('copies'), ...backedUp.filter(isContainer)]
   return [
     ...guests.grant(backedUp, (guestNames) => `compute checksums of the backups of ${guestNames}`, [checksumArchive]),
@@ -188,8 +188,8 @@ class Guests {
   }
 
   /**
-   * True if a container is privileged; false if its config is unknown. A wrong `false` is safe: the SSH key is then
-   * limited to unprivileged containers, which the node checks on every request.
+   * True if a container is privileged. If its config is unknown, returns false, which gives the autopilot's SSH key
+   * less access rather than more.
    */
   isPrivileged({service = ''}: Need): boolean {
     const config = this.needs.facts.guests.get(service)?.config
@@ -208,8 +208,8 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // Build a pattern for all unused VMIDs, so that the SSH key also works for guests that are created later. Leave out
-    // the existing guests, because the config file might exclude some of them.
+    // Matches any VMID that is not in use yet. This lets the SSH key access future guests, but not existing guests that
+    // the config file excludes.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>

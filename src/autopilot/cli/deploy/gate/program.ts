@@ -14,8 +14,8 @@ export interface GateRule {
    */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
   /**
-   * Allows the SSH command only for guests whose config contains all of `lines`. The guest's VMID is read from the
-   * command's argument list, at index `word`.
+   * Restricts the SSH command to certain guests. `word` is the index of the argument that holds the VMID. `lines` are
+   * patterns that the guest's config must match, such as `unprivileged: 1`.
    */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }
@@ -105,7 +105,7 @@ const REFUSAL =
   'For a restore that needs root or uses a backup copy, set deploy.restore_as_root or add --local'
 
 /**
- * Returns the source of the SSH forced command, with its rules appended.
+ * Returns the Perl script that limits the autopilot's SSH key to the commands that `rules` allow.
  * @param configs the folder that holds the guest configs
  */
 export function gateProgram(rules: readonly GateRule[], configs = '/etc/pve'): string {

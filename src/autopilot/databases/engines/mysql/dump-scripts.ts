@@ -181,8 +181,9 @@ SELECT CONCAT('CREATE USER IF NOT EXISTS ', account, ' ', @no_login, '; GRANT AL
 ) AS definers ORDER BY 1`
 
 /**
- * Shell script that prints a MySQL dump. Arguments: those of the `LOGIN` script, the `accounts` setting, and the
- * options for `mysqldump`.
+ * Shell script that prints a MySQL dump.
+ * $1: data directory, $2: server, $3: port, $4: user, $5: which MySQL accounts to include, other arguments: options for
+ * `mysqldump`
  */
 export const DUMP = `${LOGIN}
 accounts=$1 existing="''"

@@ -25,8 +25,8 @@ export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: File
   const options = patterns.map((pattern) => `--exclude=${pattern}`)
   if (stagingFolder === undefined) return [...options, '--', ...paths]
 
-  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. The final
-  // `--exclude=!…` keeps the other exclude patterns from excluding that folder.
+  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. A negated pattern
+  // (`--exclude=!…`) makes sure that it is never excluded.
   const exception = `--exclude=!${literalPattern(realPathOf(stagingFolder) + METADATA_FOLDER)}`
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }
@@ -50,8 +50,8 @@ export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Fai
 }
 
 /**
- * Returns the files that restic could not read because they were deleted during the backup. Returns an empty list
- * unless these were restic's only errors.
+ * Returns the files that were deleted while restic was backing them up. If restic also had any other error, returns an
+ * empty list.
  */
 export function deletedFiles({code, stderr}: Outcome): string[] {
   if (code !== INCOMPLETE) return []

@@ -23,7 +23,10 @@ export interface Request {
   readonly body: string
 }
 
-/** Sends one request with the certificates that restic would use. Follows no redirect. Fails with `unreachable`. */
+/**
+ * Sends one HTTP request to a repository's server, with the same TLS settings as restic. Does not follow redirects.
+ * Fails with `unreachable`.
+ */
 export function send(request: Request, login: Login): Async<Reply> {
   const reply = withTimeLimit(TIMEOUT_MS, (signal) => exchange(request, login, signal))
   return ResultAsync.fromPromise(reply, (error) =>

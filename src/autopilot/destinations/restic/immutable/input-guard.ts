@@ -35,8 +35,8 @@ export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   )
   return createFolder().map((folder) => ({
     program: {...program, command: 'sh', args: ['-c', RELAY, folder, program.command, ...program.args]},
-    // This marker file tells the wrapper script that all input was sent. A write error is safe to ignore: without the
-    // marker, the script kills the program, and that failure is reported.
+    // Create the file that tells the wrapper script that the input is complete. If this write fails, the script kills
+    // the program, so the error does not go unnoticed.
     confirm: Result.fromThrowable(() => fs.writeFileSync(path.join(folder, 'complete'), '')),
   }))
 }

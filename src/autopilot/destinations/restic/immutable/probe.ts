@@ -54,8 +54,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
-    // The `data` folder is append-only. Test the repository's other folders by deleting a nonexistent file in each. An
-    // append-only server refuses the request, whereas a normal server accepts it or returns 404.
+    // The server protects the repository's `data` folder. Now test the other folders by trying to delete a nonexistent
+    // file in each. A 404 response means that the server would allow deletions there.
     for (const folder of FOLDERS.slice(1)) {
       const reply = yield* probeIn(folder)('DELETE')
       if (reply.status === 404 || !(yield* isRefusal(reply))) return ok(allowed(`deleting files in ${folder}/`))
@@ -66,8 +66,8 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
 }
 
 /**
- * Tests whether an S3 bucket refuses deletions. Each repository folder gets its own test file, because policies and
- * retention rules apply by prefix. restic ignores these files, since their names are not IDs.
+ * Tests whether an S3 bucket refuses deletions. S3 permissions can differ by folder, so a test file is written to each
+ * folder of the repository. restic ignores these files.
  */
 function probeS3(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
@@ -104,8 +104,8 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     const overwritten = yield* request('PUT', CONTENTS)
     if (!(yield* isRefusal(yield* request('DELETE')))) return ok(allowed('deleting files'))
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
-    // Check that the credentials can read the test file. With wrong credentials, the refused deletion would not prove
-    // that the repository is immutable.
+    // The server refused to delete our test file, but it would also do that if the credentials were wrong. Rule that
+    // out by reading the file.
     const {body, status} = yield* request('GET')
     return body === CONTENTS
       ? ok(REFUSED)

@@ -8,10 +8,10 @@ import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../s
 import {writeStream, type WriteContext} from '../write.js'
 
 /**
- * Uploads a stream to an immutable restic repository. The snapshot is tagged and signed during the upload, because
- * restic cannot change tags later without deleting the old snapshot. Nothing is saved unless the entire stream arrives.
- * Fails with `not-supported` if there is no stream. Also returns the failures of `writeStream`.
- * @param receipt the backup's metadata. If it has no `sizeBytes`, the stream is read an extra time to measure it.
+ * Uploads a stream to an immutable restic repository. Tags cannot be changed there later, so the snapshot gets its
+ * final tags and signature right away. An incomplete stream creates no snapshot.
+ * Fails with `not-supported` if there is no stream, or like `writeStream`.
+ * @param receipt the backup's metadata. Without `sizeBytes`, the stream is read twice: first to measure it.
  */
 export function writeFinal(
   writing: WriteContext,

@@ -4,7 +4,10 @@ import {sortKey, type IndexEntry} from './index-file.js'
 
 /** Memory limit for the file list received from a remote host. It is enough for about three million files. */
 const MAX_LISTING_BYTES = 400 * 2 ** 20
-/** Separates the fields in a `PackedFile` string. It sorts before every file name, and never occurs in a valid path. */
+/**
+ * Separates the fields of a `PackedFile` string. It consists of NUL bytes, which file names cannot contain and which
+ * sort before all other characters.
+ */
 const SEPARATOR = '\0\0'
 
 /**
@@ -24,7 +27,7 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
-    // A slash is a safe separator here, because the slashes in these file paths have been replaced with NUL characters.
+    // These entries encode `/` in their paths as NUL, so `/` is free to use as a separator.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
   }

@@ -16,8 +16,8 @@ export interface IndexEntry extends TarEntry {
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
   /**
-   * How often the file has changed while keeping its size and modification time. restic would skip such a file, so
-   * `mirrorTime` shifts the local copy's modification time by this count.
+   * Counts the edits that changed neither the file's size nor its modification time. `mirrorTime` uses this counter to
+   * make restic notice such edits.
    */
   readonly revision?: number | undefined
 }
@@ -41,16 +41,15 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
 
 /**
  * Returns a function that recreates hard links in a file list. The first entry with a given inode stays a file, and
- * later ones become links to it. This also works on a partial list, because the snapshot has the full contents under
- * every name.
+ * later ones become links to it.
  */
 export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   const firstNames = new Map<string, string>()
   return (entry) => {
     const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
     if (inode === undefined) return entry
-    // Treat two paths as hard links only if both inode and contents match. The file might have been replaced during the
-    // backup.
+    // Two paths with the same inode are normally hard links. Compare their contents too, because the file may have been
+    // replaced during the backup.
     const key = `${inode} ${type} ${sha256 ?? entry.link}`
     const first = firstNames.get(key)
     if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}

@@ -42,18 +42,17 @@ export interface ExpectedFiles {
 }
 
 /**
- * A local staging folder for another host's files, because restic can read only local files. Only changed files are
- * downloaded. The others are placeholders with the right size and modification time, so restic skips them as unchanged.
- * After the backup, the downloaded files become placeholders too.
- * The folder can be rebuilt from the file index in a snapshot. Methods fail with `not-supported` if the folder cannot
- * hold the files.
+ * A local staging folder for a remote host's files, because restic can back up only local files. Only changed files are
+ * downloaded. Unchanged files are empty placeholders with the original size and modification time, so restic skips
+ * them.
+ * Methods fail with `not-supported` if the folder cannot hold the files.
  */
 export class Mirror {
   /** The working directory of restic. */
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /** Path of a file that holds the tree ID of the restic snapshot that matches the staging folder. */
+  /** Path of a file that records which restic snapshot this local mirror matches. It holds the snapshot's tree ID. */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -66,8 +65,8 @@ export class Mirror {
   }
 
   /**
-   * Creates the staging folder if needed. The folder caches the file list of one restic snapshot. Returns that
-   * snapshot's tree ID, or undefined if the cache is missing or invalid.
+   * Creates the staging folder if needed. If it still holds a valid file list from an earlier restic snapshot, returns
+   * that snapshot's tree ID.
    */
   open(): Async<string | undefined> {
     return this.#try(async () => {
@@ -108,7 +107,7 @@ export class Mirror {
     })
   }
 
-  /** Returns the files that are new or have changed since the previous backup, according to its index file. */
+  /** Returns the files in `listing` that are new or have changed since the previous backup. */
   changedFiles(listing: PackedList, hasParent: boolean): Async<PackedList> {
     return this.#try(async () => {
       if (!hasParent) await this.replaceIndex([])
@@ -146,8 +145,8 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // tar warns about files that were deleted during the backup, so a missing file is an error only if there was no
-      // warning. The autopilot's own database copies must always arrive, because nothing else deletes them.
+      // A requested file may be missing because it was deleted during the backup. Accept that only if tar printed a
+      // warning. A missing database dump or copy is always an error.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])
@@ -155,8 +154,8 @@ export class Mirror {
   }
 
   /**
-   * Updates the staging folder and its index file with the fetched files. A changed file that was not fetched yet keeps
-   * its old version.
+   * Puts the downloaded files into the local folder that restic backs up, and updates that folder's file list. Files
+   * that are still waiting to be downloaded keep their old version.
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<ExpectedFiles> {
     // tar pads a file with zeros if it cannot read all of it. In that case, do not record any of the downloaded files
@@ -191,8 +190,8 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
-      // restic should reread the index file (the list of backed-up files) only when its contents change. So derive its
-      // modification time from its checksum, which stays the same even if the file is recreated.
+      // restic rereads a file when its modification time changes. Derive this file's time from its checksum, so that
+      // restic rereads it only when its contents change.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
       this.#checksum = checksum
@@ -233,8 +232,8 @@ export class Mirror {
 }
 
 /**
- * restic skips files whose size and modification time are unchanged, even if their contents differ. For such a file,
- * this increments `revision`, a counter that slightly shifts the modification time that restic sees.
+ * Makes restic read a changed file whose size and modification time stayed the same. Incrementing `revision` gives the
+ * local copy a slightly different modification time.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
   const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)

@@ -3,9 +3,8 @@ import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**
- * restic misses changes that keep a file's size and modification time. So each such change adds 1/64 second to the time
- * of the staged copy, wrapping around after this many changes. 1/64 is exact in floating point, so Node.js and Bun set
- * the same time.
+ * restic skips a file whose size and mtime are unchanged. To make it read such a file, the mtime of the local copy is
+ * shifted in steps of 1/64 second. That fraction is exact in floating point, so Node.js and Bun set the same time.
  */
 export const REVISIONS = 64
 /** The latest modification time that every filesystem can store. */
@@ -37,16 +36,10 @@ interface OpenDirectory {
 }
 
 /**
- * Mirrors a remote host's files in a local staging folder, for restic to back up. Files that were not downloaded become
- * sparse placeholders with the right size and time. Unchanged files are left alone, because a new ctime would make
- * restic store their metadata again.
- *
- * The remote host is untrusted:
- * - To avoid writing through a symbolic link, each name is used once, files are created with O_EXCL, and only real
- * directories are entered.
- * - Devices, FIFOs and setuid bits are recorded in the index file, but never created.
- *
- * All methods throw filesystem errors.
+ * Mirrors a remote host's files in a local folder, for restic to back up. Files that were not downloaded are
+ * represented by sparse files with the same size and time. All methods throw filesystem errors.
+ * The remote host is untrusted. So this class never writes through a symbolic link, and never creates devices, FIFOs or
+ * setuid files.
  */
 export class MirrorTree {
   readonly #root: ByteString
@@ -76,7 +69,7 @@ export class MirrorTree {
     else if (type === 'file') this.#addFile(entry, contents)
   }
 
-  /** Removes all files from the staging folder that were not passed to `add`. */
+  /** Deletes the leftover files in the local mirror: those that were not passed to `add`. */
   finish(): void {
     while (this.#open.length > 0) this.#leave()
   }

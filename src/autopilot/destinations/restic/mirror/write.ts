@@ -24,8 +24,8 @@ const MAX_BATCH_FILES = 50_000
 /** The disk space that each file is assumed to need in addition to its contents. */
 const OVERHEAD_BYTES = 4096
 /**
- * The number of changed files above which `transfer` considers taking a final, metadata-only snapshot. That snapshot
- * keeps the next backup small.
+ * A backup with more changed files than this may end with an extra restic snapshot. It stores file metadata that would
+ * otherwise enlarge the next backup.
  */
 const MANY_FILES = 1000
 
@@ -46,10 +46,10 @@ interface Stored {
 }
 
 /**
- * Backs up a remote host's files with restic, downloading only the changed ones. If that is not supported, stores a
- * full tar archive and warns. Returns the failures of reading the files and of `Restic.run`.
- * @param mirrors the local folder for downloaded files, with one subfolder per service
- * @param parentId the earlier snapshot to compare with. It must have a valid signature.
+ * Backs up a remote host's files with restic, downloading only the changed ones. Falls back to a full tar archive, with
+ * a warning. Fails if reading the files or `Restic.run` fails.
+ * @param mirrors the local download folder, with one subfolder per service
+ * @param parentId the previous snapshot, which must have a valid signature
  */
 export function writeMirror(
   writing: WriteContext,
@@ -120,9 +120,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // After the upload, the local copies of the files are truncated, which changes their ctimes. restic would store all
-    // that new metadata in the next backup, enlarging it and its copies. If many files are affected, store it now in an
-    // extra snapshot.
+    // Downloaded files are emptied once restic has stored them, which changes their ctimes. With many files, those
+    // metadata changes would bloat the next backup. Avoid that by taking one more snapshot after emptying them.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -149,8 +148,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
       if (isLast) return ok({record, warnings: [...warnings]})
-      // A large backup is uploaded in batches, with one snapshot each. Keep this one even if a later batch fails, so
-      // that a retry can resume from it. It is removed after the next successful backup.
+      // A large backup is uploaded in batches. Keep each finished batch's snapshot, so that a failed backup can resume
+      // from it. The next successful backup removes these snapshots.
       writing.uncommitted.delete(record.id)
       parent = record
     }
@@ -201,8 +200,8 @@ interface Batch {
 }
 
 /**
- * Runs restic on the local mirror of the service's files, in which unchanged files are empty placeholders. Fails with
- * `CONTENT_MISMATCH` if restic may have stored wrong data, such as a placeholder.
+ * Runs `restic backup` on the local mirror of a remote host's files. Fails with `CONTENT_MISMATCH` if the snapshot's
+ * contents may differ from the real files.
  */
 function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
   return safeTry(async function* () {
@@ -210,9 +209,8 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
-    // restic is given empty placeholders for unchanged files, and should reuse their data from the parent snapshot. If
-    // that data is missing, it may store the placeholders instead. So reject a backup that restic reports as
-    // incomplete.
+    // Unchanged files are not downloaded, so restic must take their data from the previous snapshot. An "incomplete"
+    // exit code can mean that it stored our empty placeholder files instead. Reject such a backup.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])

@@ -13,8 +13,8 @@ import type {Selection} from './slices.js'
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
 /**
- * The estimated number of undersized pack files that restic writes per backup. They are discounted when the number of
- * new packs is used to estimate the amount of new data.
+ * Each restic backup writes about this many pack files that are only partly filled. They hold little data, so size
+ * estimates leave them out.
  */
 const PARTIAL_PACKS = 4
 /**
@@ -129,7 +129,7 @@ function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection)
     const known = memory.damagedPacks ?? []
     if (cause === undefined && known.length === 0) return ok({errors, damaged: [], hasNewDamage: false})
 
-    // Record the repository's damage before sending more requests, so that it is not forgotten if the connection fails.
+    // If the check found damage, record that now, because the following requests may fail.
     if (cause !== undefined && selection === 'all') memory.recordDamage(cause)
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))

@@ -7,13 +7,13 @@ import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
  */
 const MAX_SLICES = 256
 /**
- * A repository is verified in slices. A slice count above this limit is rounded down to a power of two, so that restic
- * can split the data evenly. With 200 slices, for example, some would be twice as large as others.
+ * A repository is verified one slice at a time. Above this many slices, the count is rounded down to a power of two.
+ * With other large counts, restic makes some slices up to twice as big as others.
  */
 const MAX_UNEVEN_SLICES = 32
 /**
- * A repository is verified in daily portions. If the portion size changes by more than this factor, verification starts
- * over.
+ * A repository is split into slices that are verified one by one. If the number of slices needed changes by more than
+ * this factor, verification restarts at the first slice.
  */
 const RESTART_FACTOR = 2
 /** Tolerance for floating-point errors, so that 28 times 1/28 counts as 1. */
@@ -29,7 +29,7 @@ export interface Slice {
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
-  /** The day on which `credit`, the download allowance for verification, was last increased. In days since 1970. */
+  /** When the download budget for verifying backups (`credit`) was last topped up, in days since 1970. */
   day: z.int(),
   /** The repository is verified in `count` parts, one after another. This is the index of the next part. */
   index: z.int(),
@@ -57,8 +57,8 @@ export function isSelected(selection: Selection, id: string): boolean {
 export function creditBudget(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
-  // Each elapsed day allows more backup data to be verified. If the clock was set back, count one day anyway, so that
-  // verification does not stall.
+  // The verification budget grows with each elapsed day. If the clock was set back, the number of days would be
+  // negative, so use 1.
   const days = today < day ? 1 : Math.min(today - day, MAX_CATCH_UP_DAYS)
   const restarts = index === 0 || wanted > count * RESTART_FACTOR || count > wanted * RESTART_FACTOR
   const position = restarts ? {index: 0, count: wanted} : {index, count}
@@ -77,8 +77,8 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
 }
 
 /**
- * Returns how many subsets to split a repository into, so that about one is verified per day. Rounds down: a daily
- * `share` of 0.3 gives 3 subsets.
+ * Returns how many slices to split a repository into, so that about one slice is verified per day.
+ * @param share the fraction to verify per day; 0.3 gives 3 slices
  */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))

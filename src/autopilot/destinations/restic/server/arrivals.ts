@@ -1,7 +1,6 @@
 /**
- * Reads the upload times of a restic repository's files on its server. An intruder with the password and the signing
- * key can forge the contents of a file, but not the time at which the server stored it. In an append-only repository,
- * these times show exactly which files existed at any moment.
+ * Reads when each file of a restic repository was uploaded to its server. On an append-only server, an intruder with
+ * stolen credentials cannot forge these times. So they show which files existed before a break-in.
  */
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'

@@ -13,9 +13,9 @@ import {fingerprintOf, snapshotArrivals} from './arrivals.js'
 import {forgerySigns, isoTime} from './signs.js'
 
 /**
- * Returns the snapshots that were provably uploaded before a break-in. For a remote repository, only its server knows
- * the upload times. The user runs `repository quarantine` there, which prints a hash of the safe snapshots to pass as
- * `--fingerprint`. Fails with `refused` if that hash is missing or does not match.
+ * Returns the snapshots that were uploaded before a break-in.
+ * The upload times of a remote repository cannot be read from here. The user must run `repository quarantine` on its
+ * server, and pass the printed hash as `--fingerprint`. Fails with `refused` if that hash is missing or wrong.
  */
 export function arrivedBy(
   {folder, name}: Repository,
@@ -51,8 +51,8 @@ export function forgerySignsAt(autopilot: Autopilot, destination: DestinationSet
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // A remote repository does not report upload times, so use the snapshot's own date. This catches only careless
-      // forgeries, such as dates in the future or a flood of snapshots on one day.
+      // Remote repositories do not report upload times, so fall back to the date in the snapshot. An intruder can fake
+      // that date, so only careless forgeries are detected there.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

@@ -122,8 +122,8 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // The folder that allows this prune to be undone also serves as its lock. Create it before checking for other
-    // prunes, so that two that start at the same time detect each other.
+    // Each prune creates an undo folder, which also acts as a lock. Create ours before looking for others, so that two
+    // prunes that start together see each other.
     const undo = yield* change(() => createUndoFolder(folder, processIdentity(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -171,9 +171,9 @@ function checkFailure(failed: Failure, folder: string): Failure {
 }
 
 /**
- * Backdates the verified data and index files of a restic repository. After a break-in, `repository quarantine` sets
- * aside recently uploaded files. A prune repacks old data into new files, which must not look like such uploads.
- * Backdating is safe even for an intruder's file, because its contents were verified.
+ * Backdates a restic repository's verified data and index files. A prune rewrites old data into new files. With their
+ * real dates, `repository quarantine` could mistake these files for an intruder's recent uploads. Only verified files
+ * are safe to backdate.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

@@ -18,14 +18,9 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the autopilot's snapshots that have expired under the retention rules. Uses upload times, because snapshot
- * dates can be forged.
- *
- * The rules keep each service's state as of the start (UTC) of recent days, weeks and months. For 1 March, for example,
- * they keep all snapshots from the last day with an upload before that date. An attacker's new uploads therefore cannot
- * displace old snapshots.
- *
- * Ages are measured from the latest upload, so nothing more expires if backups stop.
+ * Returns the autopilot's snapshots that have expired under the retention rules. Ages are based on upload times,
+ * because snapshot dates can be forged. The rules keep the last uploads before each recent day, week and month began
+ * (UTC), so an attacker's new uploads cannot push out old snapshots. If uploads stop, nothing more expires.
  * @param now ms since 1970
  */
 export function expiredSnapshots(
@@ -69,12 +64,12 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // For each retention date, keep the snapshots from the last upload day before it, or else from the earliest upload
-  // day. The fallback matters after a repository is moved to a new disk, which makes old snapshots look newly uploaded.
+  // The retention policy gives a list of dates. For each, keep the last day of uploads before that date. If there is
+  // none, keep the oldest uploads instead. That can happen after a move to a new disk, which resets all upload times.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
-  // A snapshot's tags can list earlier backups that must be kept. Trust these tags without a signature check, because a
-  // forged tag can only cause more snapshots to be kept.
+  // Also keep the older backups that the newest snapshots list as protected. This needs no signature check: at worst, a
+  // forged list keeps too many backups.
   const holds = newest.flatMap((snapshot) => receiptOf(snapshot, '').findings ?? []).flatMap(({holds = []}) => holds)
   const heldRuns = new Set<string | undefined>(holds.map(({run}) => run))
   return series.filter((snapshot) => keptDays.has(dayOf(snapshot.arrivedAt)) || heldRuns.has(tagValue(snapshot, 'run')))

@@ -11,8 +11,8 @@ const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /**
- * A snapshot looks backdated if it was uploaded after one with a later date. Uploads less than this far apart are
- * exempt, because `restic copy` uploads snapshots in any order.
+ * Snapshots that are uploaded out of date order may be forged. But `restic copy` uploads in any order, so the order is
+ * ignored for uploads within this time of each other.
  */
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
@@ -65,9 +65,8 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
 }
 
 /**
- * Describes the days on which suspiciously many snapshots were uploaded. Each service's first snapshot of a day is
- * expected, and does not count. The repository's first day is skipped, because the user might have imported existing
- * backups then.
+ * Returns a warning for each day with suspiciously many snapshot uploads. Skips the repository's first day, when the
+ * user may have imported existing backups.
  */
 function floods(sorted: readonly ArrivedSnapshot[]): string[] {
   const days = [...groupBy(sorted, ({arrivedAt}) => dayOf(arrivedAt)).values()]

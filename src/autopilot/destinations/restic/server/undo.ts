@@ -1,6 +1,6 @@
 /**
- * Makes `restic prune` reversible, by keeping hard links to all repository files until the result is verified. This
- * guards against an intruder who forges the repository's index, so that restic deletes good data as a duplicate.
+ * Makes `restic prune` reversible. An intruder could forge the repository's index to trick a prune into deleting good
+ * data. So hard links to all repository files are kept until the pruned repository has been verified.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -9,8 +9,8 @@ import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
 /**
- * Matches the folders of hard links that allow a restic prune to be undone. Only ASCII names match, because an intruder
- * could otherwise cause errors by planting a folder whose name is invalid UTF-8.
+ * Matches the folders that hold the data for undoing a restic prune. Only ASCII is accepted, so that an intruder cannot
+ * cause errors with a folder name that is invalid UTF-8.
  */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
 /**
@@ -21,8 +21,8 @@ const ORDER = ['data', 'index', 'snapshots'] as const
 const LINK = /^(data|index|snapshots)-([\da-f]{64})$/
 
 /**
- * Each prune keeps hard links to the repository's files in a folder, so that it can be undone. Returns these folders
- * for running or interrupted prunes, each with the process that created it.
+ * Lists the undo folders of running or interrupted prunes. An undo folder holds hard links to the repository's files
+ * from before the prune. `owner` identifies the process that created it.
  */
 export function undoFolders(folder: string): {readonly path: string; readonly owner: string}[] {
   return fs
@@ -50,8 +50,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Undoes a restic prune, using the hard links that were saved in the `undo` folder beforehand. An intruder could plant
- * files in that folder, so they never replace older files in the repository.
+ * Undoes a restic prune by moving the saved hard links from the `undo` folder back into the repository. If a file
+ * exists in both places, the older one wins, because an intruder could have planted the newer one.
  * @param until files uploaded after this time are skipped, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

@@ -148,8 +148,7 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 
 /**
  * Starts a VM again if a backup has shut it down.
- * @param mayStillStop true if the shutdown may not have finished. If the VM is still running in that case, starting it
- * is left to the next run.
+ * @param mayStillStop true if the VM may still be shutting down. If it is not off yet, the next run starts it instead.
  */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)

@@ -17,8 +17,8 @@ const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
 const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
 
 /**
- * Returns an ID for this service and homelab installation, which is put in the names of ESXi snapshots. Backups with
- * the same ID never run at the same time, so a backup can safely delete leftover snapshots with its ID.
+ * Returns an ID that is unique to this service and homelab installation. It goes into the names of ESXi snapshots, so
+ * that a later backup can delete its own leftovers without touching anyone else's.
  */
 function ownerOf({autopilot, service}: Context): string {
   const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
@@ -55,8 +55,8 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // Snapshot names contain an owner ID, which changes when the service is renamed or the autopilot moves to a new
-  // container. So also recognize our leftover snapshots by their run ID, if that run has finished.
+  // A snapshot is also ours if its name contains the ID of one of our finished runs. This finds leftovers from before
+  // the service was renamed or the autopilot was moved.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []

@@ -11,8 +11,8 @@ import {descriptorName, formatDescriptor, parseDescriptor, withOwnNames, type De
 import {SLOT, Vmx} from './vmx.js'
 import {decodeWindows, encodeFile, encodeWindows, type NextEntry, type Pieces} from './windows.js'
 
-// The tar archive of an ESXi VM holds the manifest, the `.vmx` file, the NVRAM, all disk descriptors, and then all data
-// files. File names are derived from disk slots such as `scsi0:1`, so a crafted backup cannot choose a path.
+// The tar archive of an ESXi VM holds, in order: the manifest, the `.vmx` file, the NVRAM, the disk descriptors and the
+// disk data. Disk files must be named after their slot, such as `scsi0:1`, which prevents path traversal.
 
 const MANIFEST = 'homelab-esxi.json'
 export const VMX_FILE = 'vm.vmx'
@@ -94,8 +94,8 @@ export async function* writeArchive<L extends Layer>(saved: SavedVm<L>, read: (l
 }
 
 /**
- * Returns the data of one disk layer (the base disk or a snapshot delta). Layers must be read completely and in order.
- * Iterating throws `ThrownFailure`.
+ * Streams one layer of a virtual disk: the base disk or a snapshot delta. Read the layers in archive order, each to its
+ * end. Read errors are thrown as `ThrownFailure`.
  */
 export type ReadLayer = (layer: Layer) => Pieces
 

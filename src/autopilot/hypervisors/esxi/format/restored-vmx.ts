@@ -2,9 +2,9 @@ import {toBytes} from '../../../programs/tar-format.js'
 import {NVRAM_FILE} from './archive.js'
 import {SLOT, type Vmx} from './vmx.js'
 
-// A `.vmx` file can attach any file or device of the host, and the one in a backup may have been tampered with. A
-// restored VM therefore keeps only settings that refer to nothing outside its own folder. Host devices are copied from
-// the VM being replaced, never from the backup.
+// A tampered `.vmx` file in a backup could give the restored VM access to any file or device of the host. So a restore
+// drops all settings that point outside the VM's folder. Passed-through devices are taken from the existing VM's
+// settings instead.
 
 /** Matches the `.vmx` keys that attach devices and services of the host. */
 const HOST_DEVICE =

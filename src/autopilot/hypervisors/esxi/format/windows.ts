@@ -1,9 +1,9 @@
 import type {Chunks} from '../../../programs/streams.js'
 import {ByteReader, encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../programs/tar-entries.js'
 
-// tar needs to know where a sparse file's holes are before it stores the data. In a download from ESXi, holes are only
-// found while reading. So the download is buffered in 16 MiB pieces, called windows, and each becomes its own sparse
-// file in the archive.
+// The tar format lists a sparse file's holes before its data, but a disk that is streamed from ESXi cannot be scanned
+// for holes in advance. So the disk is split into 16 MiB pieces ("windows") that fit in memory. Each is stored as a
+// separate sparse file.
 
 const WINDOW_BYTES = 2 ** 24
 /** The smallest run of zeros that is stored as a sparse hole. */

@@ -21,11 +21,9 @@ import {deleteUpload, uploadVm, type Uploaded} from './upload.js'
 const FREE_LICENSE_HINT = 'Restore with --to DIR, then upload and register the files in the ESXi Host Client'
 
 /**
- * Restores an ESXi VM, or completes an interrupted restore. The original VM is not touched until the upload is
- * complete. Fails with a `RestoreFailure`.
- *
- * `progress.staged` holds the name of the upload folder at first, and the path of the `.vmx` file once the upload is
- * complete.
+ * Restores an ESXi VM, or completes an interrupted restore. The original VM is not touched until the backup is fully
+ * uploaded. Fails with a `RestoreFailure`.
+ * For resuming, `progress.staged` records the folder name during the upload, and the `.vmx` path after it.
  */
 export function restore(context: Context, request: RestoreRequest, attempt: RestoreContext): Async<RestoreResult> {
   const {service, settings} = context

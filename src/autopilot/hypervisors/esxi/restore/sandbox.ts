@@ -26,8 +26,8 @@ export function testRunOf(folder: string): string | undefined {
 }
 
 /**
- * Returns the restore test sandbox for an ESXi host. It boots backups as VMs without network cards or host devices.
- * Tests are listed by their datastore folders, because an interrupted test might have a folder but no VM yet.
+ * Returns the sandbox that tests backups on an ESXi host, by booting them as VMs without network cards or host devices.
+ * An interrupted test can leave a folder without a VM, so `list` searches the datastores for folders.
  */
 export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' | 'restore'> {
   const {esxi, service} = context

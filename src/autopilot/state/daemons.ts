@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {parseJson, type Database} from './database.js'
 import {processIdentity, isAlive} from './holder.js'
-import type {Sqlite, SqliteModule} from './sqlite.js'
+import {loadSqlite, type Sqlite} from './sqlite.js'
 
 /** Where a running daemon serves its dashboard. */
 export interface DashboardAddress {
@@ -39,7 +39,8 @@ export class DaemonRecords {
    * Locks the state folder until this daemon stops. A file lock also works between Docker containers, which cannot see
    * each other's processes. Fails with `conflict` if another daemon holds the lock.
    */
-  lock(folder: string, file: string, sqlite: SqliteModule | undefined): Result<void, Failure> {
+  async lock(folder: string, file: string): Promise<Result<void, Failure>> {
+    const sqlite = await loadSqlite()
     try {
       // Node.js has no file locks. SQLite holds one for as long as a write transaction is open.
       this.#lock = sqlite && new sqlite.DatabaseSync(path.join(folder, 'daemon.lock'))

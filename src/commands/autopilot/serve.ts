@@ -15,7 +15,6 @@ import {defined} from '../../domain/defined.js'
 import {SettingsWatch, type Reader} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
-import {loadSqlite} from '../../autopilot/state/sqlite.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
@@ -55,7 +54,7 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.stateFolder = folder
     this.daemonLog.logFile = autopilot.settings.logFile
     const {daemons} = autopilot.state
-    this.unwrap(daemons.lock(folder, autopilot.settings.file, await loadSqlite()))
+    this.unwrap(await daemons.lock(folder, autopilot.settings.file))
     this.unwrap(daemons.register(autopilot.settings.file))
     this.onClose(() => daemons.unregister())
     const reader: Reader = {

@@ -99,22 +99,25 @@ export class DaemonRuns {
           return (signal) => this.carryOut('update', run, signal)
         },
       },
-      ...(restoreTests.schedule === undefined
-        ? []
-        : [
-            {
-              name: 'restore-test',
-              schedule: restoreTests.schedule,
-              windowMs: Number.POSITIVE_INFINITY,
-              begin: () => {
-                const tests = this.runs()['restore-test']
-                const run = tests.plan(tests.choose(), true)
-                return (signal: AbortSignal) => this.carryOut('restore-test', run, signal)
-              },
-            },
-          ]),
+      ...(restoreTests.schedule === undefined ? [] : [this.restoreTestJob(restoreTests.schedule)]),
       ...(summarySchedule === undefined ? [] : [this.summaryJob(summarySchedule)]),
     ]
+  }
+
+  /**
+   * The job that runs restore tests. It skips services that have no backup yet, such as one that was added today. If
+   * their first backup is overdue, the user gets a separate alert.
+   */
+  private restoreTestJob(schedule: string): Job {
+    const begin = () => {
+      const {catalog, settings} = this.autopilot
+      const tests = this.runs()['restore-test']
+      const services = tests.choose(settings.services.filter(({name}) => catalog.hasReplicas(name)))
+      if (services.length === 0) return async () => {}
+      const run = tests.plan(services, true)
+      return (signal: AbortSignal) => this.carryOut('restore-test', run, signal)
+    }
+    return {name: 'restore-test', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
   }
 
   /**

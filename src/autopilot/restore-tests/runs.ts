@@ -59,14 +59,14 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected override readonly retriesMissedSteps = true
 
   /** Chooses the services for the next round of restore tests. */
-  choose(): readonly ServiceSettings[] {
+  choose(services: readonly ServiceSettings[] = this.autopilot.settings.services): readonly ServiceSettings[] {
     const {settings, state} = this.autopilot
     const {count, of} = state.rounds(this.kind)
-    const candidates = settings.services.flatMap(({backup, name, restoreTest}) =>
+    const candidates = services.flatMap(({backup, name, restoreTest}) =>
       backup && restoreTest !== undefined ? [{name, priority: restoreTest.priority, rounds: of.get(name) ?? []}] : [],
     )
     const chosen = chooseForTest(candidates, settings.restoreTests.perRound, count)
-    return settings.services.filter(({name}) => chosen.includes(name))
+    return services.filter(({name}) => chosen.includes(name))
   }
 
   /**

@@ -227,6 +227,20 @@ describe('alerts', () => {
     expect(weeklySummary(lab.autopilot).body).to.contain('Backed up: 0 of 2 services.')
   })
 
+  it('a scheduled restore test skips services that have no backup yet', async () => {
+    const tested = (name: string) => ({...serviceNamed(name), restoreTest: {priority: 'normal'}}) as const
+    const plannedTests = (): string[][] => {
+      new DaemonRuns(lab.autopilot, () => {}).jobs.find(({name}) => name === 'restore-test')!.begin()
+      const runs = lab.state.runs(10).filter(({kind}) => kind === 'restore-test')
+      return runs.map(({id}) => lab.state.steps(id).map(({service}) => service))
+    }
+    lab.configure({services: [tested('db')], restoreTests: {...lab.settings.restoreTests, schedule: 'monthly'}})
+    expect(plannedTests()).to.deep.equal([])
+    await lab.night()
+    lab.configure({services: [tested('db'), tested('new')]})
+    expect(plannedTests()).to.deep.equal([['db']])
+  })
+
   it('the weekly summary is sent once per week at low priority, also across restarts', async () => {
     const severities: string[] = []
     for (let day = 0; day < 14; day++) {

@@ -5,6 +5,8 @@ import path from 'node:path'
 
 import {CodeCache} from '../../../src/cli/process/code-cache.js'
 
+const CACHED_FILE = `digest-${process.version}-${process.arch}`
+
 describe('the compile cache', () => {
   let home: string
   let folder: string
@@ -42,25 +44,24 @@ describe('the compile cache', () => {
     }
   })
 
-  it('the compile cache is private, and written atomically', () => {
+  it('the compile cache is private, tagged as a cache, and written atomically', () => {
     run(1)
     expect(fs.statSync(folder).mode & 0o777).to.equal(0o700)
-    expect(fs.readdirSync(folder)).to.deep.equal([`digest-${process.version}-${process.arch}`])
+    expect(fs.readdirSync(folder)).to.have.members(['CACHEDIR.TAG', CACHED_FILE])
   })
 
   it('the compile cache is not used in a folder that others can write to', () => {
     run(1)
     fs.chmodSync(folder, 0o770)
-    const [file = ''] = fs.readdirSync(folder)
-    fs.appendFileSync(path.join(folder, file), 'x')
-    const before = fs.readFileSync(path.join(folder, file))
+    fs.appendFileSync(path.join(folder, CACHED_FILE), 'x')
+    const before = fs.readFileSync(path.join(folder, CACHED_FILE))
     expect(run(2)).to.equal(2)
-    expect(fs.readFileSync(path.join(folder, file)).equals(before)).to.equal(true)
+    expect(fs.readFileSync(path.join(folder, CACHED_FILE)).equals(before)).to.equal(true)
   })
 
   it('the compile cache is rewritten if V8 rejects it', () => {
     run(1)
-    const file = path.join(folder, fs.readdirSync(folder)[0] ?? '')
+    const file = path.join(folder, CACHED_FILE)
     fs.writeFileSync(file, 'damaged')
     expect(run(2)).to.equal(2)
     expect(run(3)).to.equal(2)
@@ -75,7 +76,7 @@ describe('the compile cache', () => {
     const cache = new CodeCache(folder)
     cache.run({exports: {}} as NodeJS.Module, program)
     cache.write()
-    expect(fs.readdirSync(folder)).to.have.lengthOf(2).and.not.include('of-an-earlier-version')
+    expect(fs.readdirSync(folder)).to.have.lengthOf(3).and.not.include('of-an-earlier-version')
   })
 
   it('the program runs without the compile cache if its folder cannot be created', () => {

@@ -155,6 +155,10 @@ describe('autopilot add and autopilot edit', () => {
     await isRefused(`add alert ntfy --server ${url}`, 6, 'already exists')
   })
 
+  it('add alert refuses the URL of a topic as the ntfy server', async () => {
+    await isRefused(`add alert ntfy --server ${url}/my-lab`, 2, 'without a login or topic')
+  })
+
   it('saves neither the channel nor its secret if the test alert fails', async () => {
     const {exitCode, stderr} = await autopilot('add alert slack --url-file -', {stdin: `${url}/broken-secret`})
     expect(exitCode).not.to.equal(0)

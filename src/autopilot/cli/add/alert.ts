@@ -7,10 +7,9 @@ import {Secret} from '../../../domain/text/secret.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Programs} from '../../programs/program.js'
 import type {Fields} from '../../services/kind.js'
-import {webAddress} from '../../settings/fields.js'
 import type {Channel} from '../../settings/settings.js'
 import {sendTestMessage} from '../test-message.js'
-import {PUBLIC_NTFY} from './questions.js'
+import {isNtfyServer, PUBLIC_NTFY} from './questions.js'
 import type {Setting} from './setting-flags.js'
 
 /** Characters for a random ntfy topic name. They are easy to tell apart, because the user types the name on a phone. */
@@ -18,11 +17,15 @@ const LETTERS = 'abcdefghijkmnpqrstuvwxyz23456789'
 
 /**
  * Returns the URL of a new ntfy topic. Its name is random, because anyone who knows the name can read the alerts. Fails with
- * `usage` if the server is not a URL or contains a login.
+ * `usage` if the server is not a URL, or contains a topic or login.
  */
 export function newTopicUrl(server = PUBLIC_NTFY): Result<Secret, Failure> {
-  if (!webAddress.safeParse(server).success || /[?#@]/.test(server))
-    return fail('usage', 'the ntfy server must be a URL without a login, such as https://ntfy.lan')
+  if (!isNtfyServer(server)) {
+    return fail('usage', 'the ntfy server must be a URL without a login or topic, such as https://ntfy.lan', {
+      hint: 'To use an existing topic, save its URL in a file and run: homelab autopilot add alert ntfy --url-file FILE',
+    })
+  }
+
   const letters = Array.from(randomBytes(12), (byte) => LETTERS[byte % LETTERS.length])
   const topic = `homelab-${letters.join('').replaceAll(/.{4}(?=.)/g, '$&-')}`
   return ok(new Secret(`${server.replace(/\/+$/, '')}/${topic}`))

@@ -60,13 +60,19 @@ export const removableQuestion: Question = {
   ],
 }
 
+/** True for the base URL of an ntfy server. ntfy cannot be hosted under a subpath, so a path would be a topic. */
+export function isNtfyServer(text: string): boolean {
+  return webAddress.safeParse(text).success && !/[?#@]/.test(text) && new URL(text).pathname === '/'
+}
+
 export function ntfyServerQuestion(key: string): Question {
   return {
     ...typedAnswer,
     key,
     ask: 'ntfy server (press Enter, or type the URL of your own):',
     usual: () => PUBLIC_NTFY,
-    check: (text) => (webAddress.safeParse(text).success ? undefined : 'enter a URL such as https://ntfy.lan'),
+    check: (text) =>
+      isNtfyServer(text) ? undefined : 'enter a URL without a topic or login, such as https://ntfy.lan',
   }
 }
 

@@ -198,6 +198,7 @@ for (const viewport of [PHONE, DESKTOP]) {
       await page.getByLabel('To confirm, type photos').fill('photos')
       await page.getByRole('button', {name: 'Restore in place'}).click()
       await page.waitForSelector('[role=status] >> text=1 ok')
+      await page.getByRole('link', {name: 'Back up now'}).waitFor()
       await expectUsable(page)
     }
 

@@ -4,6 +4,7 @@ import type {Hono} from 'hono'
 import type {Autopilot} from '../autopilot.js'
 import type {Pages} from './actions.js'
 import type {DataSources} from './api.js'
+import {openFindings} from './components/findings.js'
 import {backupCalendar} from './data/calendar.js'
 import {configurationText} from './data/configuration.js'
 import {destinationSummaries, offlineDestinations} from './data/destinations.js'
@@ -87,13 +88,19 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     const started = site.start('backup', [])
     return started.isOk() ? c.redirect(`/runs/${started.value}`, 303) : showError(c, started.error)
   })
-  app.get('/runs/:run', (c) => {
+  app.get('/runs/:run', async (c) => {
     const found = facts.run(c.req.param('run'))
     if (found.isErr()) return showError(c, found.error)
+    const {kind, steps} = found.value
+    const restored = steps
+      .filter(({outcome}) => kind === 'restore' && outcome === 'ok')
+      .flatMap(({service}) => facts.service(service, rangeOf(c)).unwrapOr([]))
+    const services = restored.length === 0 ? [] : serviceViews(autopilot, restored, await cluster.latest())
     return show(
       c,
       <RunPage
         run={found.value}
+        findings={openFindings(services)}
         backupTimes={facts.backupTimes(found.value)}
         transfers={facts.transfers()}
         clock={clock()}

@@ -2,6 +2,7 @@ import {formatDuration} from '../../../domain/time/duration.js'
 import type {StepRow} from '../../runs/history.js'
 import type {TransferStatus} from '../../settings/transfer.js'
 import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
+import {Findings, type OpenFinding} from '../components/findings.js'
 import {BackUpAllButton} from '../components/form.js'
 import {Page} from '../components/layout.js'
 import {
@@ -82,11 +83,13 @@ interface RunProps {
   readonly run: RunDetails
   /** The time of each stored backup by its ID, in ms since 1970. */
   readonly backupTimes: ReadonlyMap<string, number>
+  /** The unresolved problems of a service that was just restored. They tell the user what to do next. */
+  readonly findings: readonly OpenFinding[]
   readonly transfers: readonly TransferStatus[]
   readonly clock: PageClock
 }
 
-export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
+export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps) {
   const [tone, word] = runState(run)
   const ended = run.ok + run.failed
   const own = transfers.filter(({name}) => run.active && run.steps.some(({service}) => service === name))
@@ -154,6 +157,7 @@ export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
           })}
         </tbody>
       </table>
+      <Findings findings={findings} clock={clock} />
     </Page>
   )
 }

@@ -136,6 +136,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
   #file: string | undefined
+  #isParsed = false
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
   #connected: Result<Pve, Failure> | undefined
@@ -160,6 +161,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const parsed = await super.parse(options, argv)
+    this.#isParsed = true
     const {config, ctor, fileWords, jsonFields} = this
     const id = canonicalId(this.id ?? '', config.commands)
     const definitions = {...ctor.baseFlags, ...ctor.flags}
@@ -202,12 +204,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     return super.catch(new CommandError({...error.failure, hint: this.#withFile(error.failure.hint)}))
   }
 
-  /**
-   * Adds the user's `--file` and `--local` flags to the commands that a hint suggests. Does nothing before the config
-   * file is loaded, when the flags may not be parsed yet.
-   */
+  /** Adds the user's `--file` and `--local` flags to the commands that a hint suggests. */
   #withFile(text: string): string {
-    if (this.#alone === undefined) return text
+    if (!this.#isParsed) return text
     const {local = false} = this.globals as {readonly local?: boolean}
     return withConfigFile(local ? withLocalFlag(text) : text, this.file)
   }

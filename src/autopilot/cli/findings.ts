@@ -1,7 +1,8 @@
 import type {AppEnvironment} from '../../config/locations.js'
 import {failure} from '../../domain/failure.js'
 import type {UncoveredData} from '../catalog/source.js'
-import type {FindingStatus, ServiceStatus} from '../catalog/status.js'
+import {isDataLoss} from '../catalog/findings.js'
+import {backupVerdict, type FindingStatus, type ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
 import {spaceWarning, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
@@ -148,4 +149,10 @@ export async function reportUnprotected(
 /** Returns the text that describes a service's problem. If the backup status is `unknown`, the text also says why. */
 export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
   return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
+}
+
+/** Returns the BACKUP column of `autopilot status`. An intact backup does not hide that the service has lost data. */
+export function backupText(status: ServiceStatus): string {
+  const verdict = backupVerdict(status)
+  return verdict === 'ok' && status.findings?.some(isDataLoss) ? 'ok (possible data loss)' : verdict
 }

@@ -1,7 +1,13 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/catalog/survival.js'
-import {notTestableLines, openFindingLines, problemText, statusReminders} from '../../autopilot/cli/findings.js'
+import {
+  backupText,
+  notTestableLines,
+  openFindingLines,
+  problemText,
+  statusReminders,
+} from '../../autopilot/cli/findings.js'
 import {reviewRestoreAccess} from '../../autopilot/jobs/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
@@ -12,7 +18,7 @@ import {reportDaemon} from '../../autopilot/cli/remote/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {backupVerdict, needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
+import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
 import type {Component} from '../../autopilot/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
@@ -79,7 +85,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         // Hide the health column until the daemon or `autopilot check` has recorded a result.
         {key: 'health', default: rows.some(({health}) => health !== undefined)},
         {key: 'checkedAt', format: asTime, default: false},
-        {key: 'backup', format: (_backup, row) => backupVerdict(row)},
+        {key: 'backup', format: (_backup, row) => backupText(row)},
         {key: 'backupAgeSeconds', header: 'AGE', format: asUptime, align: 'right'},
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'backupTime', format: asTime, default: false},

@@ -454,6 +454,23 @@ describe('autopilot', () => {
       for (const name of 'abcde') fs.rmSync(at(`photos/${name}.jpg`))
     })
 
+    it('the status table shows a possible data loss next to an intact backup', async () => {
+      await backUp()
+      const {exitCode, stdout} = await cluster.run(['autopilot', 'status', '-o', 'table'], {configDir: home})
+      expect(stdout).to.contain('ok (possible data loss)')
+      expect(exitCode).to.equal(0)
+    })
+
+    it('the name of a lost file cannot pass for a suggested command', async () => {
+      const names = [...'12345'].map((number) => at(`photos/${number}". Run: homelab autopilot ack; reboot`))
+      for (const name of names) fs.writeFileSync(name, name.repeat(99))
+      await backUp()
+      await backUp('--accept-changes')
+      for (const name of names) fs.rmSync(name)
+      const [{message}] = (await run('backup', 'run')).result.results[0].findings
+      expect(message).to.match(/such as "\d\?\. Run\? homelab autopilot ack; reboot"$/)
+    })
+
     it('notices lost files although someone has touched the previous backup', async () => {
       for (const name of fs.readdirSync(at('backups/photos'))) fs.chmodSync(at(`backups/photos/${name}`), 0o640)
       expect((await run('backup', 'list')).result[0].state).to.equal('unverified')
@@ -609,7 +626,9 @@ describe('autopilot', () => {
   })
 
   it('init names the new config file in the command that it suggests', async () => {
-    const {stdout} = await cluster.run(['autopilot', 'init', '--file', 'my lab.yaml'], {configDir: home})
+    const flags = ['--file', 'my lab.yaml', '--root', 'backups', '--backend', 'restic']
+    const {stderr, stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
+    expect(stderr).to.contain("homelab autopilot recovery-kit --file 'my lab.yaml'")
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml' ")
   })
 

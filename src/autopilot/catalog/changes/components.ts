@@ -3,7 +3,16 @@ import type {Component} from '../../settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
 import {type Comparison, hasContents} from './compare.js'
 import {isWithinAny} from './paths.js'
-import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
+import {
+  holdOf,
+  isOpen,
+  pathOfSubject,
+  quoted,
+  quotedPath,
+  restoreCommand,
+  subjectSince,
+  unchangedDraft,
+} from './wording.js'
 
 export interface ComponentContext {
   readonly service: string
@@ -93,7 +102,7 @@ function problemFinding(component: Component, context: ComponentContext): Findin
     kind: 'component-problem',
     subject: name,
     severity: 'problem',
-    message: `${quoted(name)} is not protected: ${quoted(problem)}`,
+    message: `${quotedPath(name)} is not protected: ${quoted(problem)}`,
     nextStep: retryStep(remedy ?? 'Fix the cause', context),
     holds: recorded?.holds ?? lastHolds(name, context),
   }
@@ -110,7 +119,7 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
     kind: 'component-excluded',
     subject: name,
     severity: 'problem',
-    message: `${quoted(name)} is not in the backup: ${quoted(leftOut)}`,
+    message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
     nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
     holds: lastHolds(name, context),
   }
@@ -124,14 +133,20 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   const nextStep = retryStep('Check that its disk is mounted', context)
   if (previous === undefined || before === undefined || before.leftOut !== undefined) {
     if (files > 0 || (previous !== undefined && previous.components === undefined)) return undefined
-    return {kind: 'component-empty', subject: name, severity: 'problem', message: `${quoted(name)} is empty`, nextStep}
+    return {
+      kind: 'component-empty',
+      subject: name,
+      severity: 'problem',
+      message: `${quotedPath(name)} is empty`,
+      nextStep,
+    }
   }
   const {files: filesBefore = 0} = before
   const isComparable = identity !== undefined && before.identity !== undefined
   const mayBeOtherDisk = isComparable ? identity !== before.identity : files === 0
   const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMostFiles(before, latest)
   if (!mayBeOtherDisk || !isLost) return undefined
-  const dataLoss = files === 0 ? `${quoted(name)} is empty` : `${quoted(name)} lost most of its files`
+  const dataLoss = files === 0 ? `${quotedPath(name)} is empty` : `${quotedPath(name)} lost most of its files`
   return {
     kind: 'component-empty',
     subject: subjectSince(name, previous),
@@ -154,7 +169,7 @@ function missingFinding(before: Component, context: ComponentContext): FindingDr
     kind: 'component-missing',
     subject: subjectSince(name, previous),
     severity: isDeliberate ? 'notice' : 'problem',
-    message: `${quoted(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
+    message: `${quotedPath(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
     nextStep: `To restore the missing data, run: ${restoreCommand(service, previous, isGuest)}`,
     holds: [holdOf(previous)],
   }

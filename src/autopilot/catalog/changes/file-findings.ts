@@ -6,7 +6,7 @@ import {commonTree, parentOf, withoutNumbers} from './paths.js'
 import type {RowSelection} from './selection.js'
 import {damagedTrees, tallyTrees} from './trees.js'
 import {criticalFileLosses} from './vital.js'
-import {holdOf, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
 /**
  * The maximum number of backups that one "lost files" alert can protect from pruning. If more need protection, a new
@@ -97,7 +97,8 @@ export function withCorruption(
   // night.
   const earlierTrees = open.filter(({kind}) => kind === 'files-corrupted').map(({subject}) => pathOfSubject(subject))
   const tree = commonTree([...paths, ...earlierTrees])
-  const files = paths.length === 1 ? quoted(example) : `${counted(paths.length, 'file')}, such as ${quoted(example)},`
+  const files =
+    paths.length === 1 ? quotedPath(example) : `${counted(paths.length, 'file')}, such as ${quotedPath(example)},`
   return withFinding(open, {
     kind: 'files-corrupted',
     subject: subjectSince(tree, previous),
@@ -209,11 +210,11 @@ function lossMessage(tree: string, losses: RowSelection<Loss>, total: number): s
   const deleted = losses.filter(({kind}) => kind === 'deleted').length
   const example = losses.find((loss) => isGone(loss)) ?? losses.take(1)[0]
   if (example === undefined || example.file.path === tree) {
-    return `${quoted(tree)} ${deleted > 0 ? 'was deleted' : 'lost most of its contents'}`
+    return `${quotedPath(tree)} ${deleted > 0 ? 'was deleted' : 'lost most of its contents'}`
   }
   const share = `${losses.length} of ${counted(total, 'file')}`
-  const name = quoted(example.file.path.slice(tree.length).replace(/^\//, ''))
-  if (deleted === losses.length) return `${quoted(tree)} lost ${share}, such as ${name}`
+  const name = quotedPath(example.file.path.slice(tree.length).replace(/^\//, ''))
+  if (deleted === losses.length) return `${quotedPath(tree)} lost ${share}, such as ${name}`
   const change = deleted === 0 ? 'overwritten' : 'deleted or overwritten'
-  return `${share} in ${quoted(tree)} ${losses.length === 1 ? 'was' : 'were'} ${change}, such as ${name}`
+  return `${share} in ${quotedPath(tree)} ${losses.length === 1 ? 'was' : 'were'} ${change}, such as ${name}`
 }

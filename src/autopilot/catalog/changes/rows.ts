@@ -3,7 +3,7 @@ import type {Component} from '../../settings/component.js'
 import type {DatabaseSummary} from '../../settings/database.js'
 import type {Finding, FindingDraft, Receipt} from '../records.js'
 import type {ComponentContext} from './components.js'
-import {holdOf, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
+import {holdOf, isOpen, pathOfSubject, quotedPath, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
 
 /**
  * Databases with fewer rows are not checked for lost rows, because sessions and queues can empty them in normal use.
@@ -58,7 +58,7 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
         kind: 'rows-lost',
         subject: subjectSince(name, reference),
         severity: 'notice',
-        message: `${quoted(name)} has ${loss}`,
+        message: `${quotedPath(name)} has ${loss}`,
         nextStep: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOf(reference)],
       },

@@ -11,6 +11,15 @@ export function quoted(text: string): string {
 }
 
 /**
+ * Formats a file name for an alert, so that it cannot pass for advice from homelab. A name with sentence or shell
+ * punctuation is put in double quotes. A colon before a space becomes `?`, because `: ` introduces suggested commands.
+ */
+export function quotedPath(path: string): string {
+  const name = quoted(path)
+  return /[.:!?]\s|[";|&$`]/.test(name) ? `"${name.replaceAll(/"|:(?=\s)/g, '?')}"` : name
+}
+
+/**
  * Returns the command that restores a backup that was kept because of suspected data loss. The command restores to a
  * new folder or guest, so it overwrites nothing.
  */

@@ -143,7 +143,7 @@ describe('a break-in on the machine of the autopilot', function () {
 
   it('recover refuses a remote repository with forged backups until it is quarantined', async () => {
     removeFolder(at('photos'))
-    expect((await recover(8)).error.message).to.contain('may have forged backups')
+    expect((await recover(8)).error.message).to.contain('may contain forged backups')
     expect((await recover(8, '--before', breakIn)).error.hint).to.contain(`quarantine FOLDER --after ${breakIn}`)
   })
 

@@ -120,7 +120,7 @@ describeAsRoot('Docker services', () => {
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, '--pid=host', 'box', STAY)
     await succeeded(lab.backUp())
     expect(await restoreTest()).to.equal(
-      'restored in 0s: files match, only partly tested; the containers were not started: notes needs access to its host (pid)',
+      'restored in 0s: files intact, service only partly tested; the containers were not started: notes cannot be isolated from its host because of its "pid" setting',
     )
 
     docker.run('docker', 'rm', '--force', 'notes')

@@ -20,7 +20,7 @@ const DIFFERENCES: Readonly<Record<string, RegExp>> = {
   '/storage local-zfs': /-> local-zfs/,
   '/nodes/phoenix/network vmbr0 bridge_ports': /^node pve1 -> phoenix/m,
   '/nodes/phoenix/network vmbr0 bridge_vlan_aware': /vmbr0: the old management bridge was VLAN-aware/,
-  '/nodes/phoenix/network vmbr1 bridge_ports': /vmbr1: the interface is restored without the port eno2/,
+  '/nodes/phoenix/network vmbr1 bridge_ports': /vmbr1: the interface is restored without the network port eno2/,
   '/nodes/phoenix/qemu/101/config boot': /Win11-Gaming: boot was/,
   '/nodes/phoenix/qemu/101/config hookscript': /\(101\): the guest is restored without hookscript/,
   '/nodes/phoenix/qemu/101/config hostpci0': /\(101\): the guest is restored without hostpci0/,

@@ -21,7 +21,8 @@ describe('an HTTP check inside a restored guest, with real curl', () => {
   for (const {path, problem = '', settings, title} of REDIRECT_CASES) {
     it(`inside a guest, ${title}`, async () => {
       const {port} = server.address() as AddressInfo
-      expect(await problemAt(`http://cloud.example.org:${port}${path}`, settings)).to.equal(problem)
+      const expected = problem.startsWith('redirects more') ? `the URL ${problem}` : problem
+      expect(await problemAt(`http://cloud.example.org:${port}${path}`, settings)).to.equal(expected)
     })
   }
 

@@ -48,7 +48,12 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
   const age = now - (seen?.at ?? Number.NEGATIVE_INFINITY)
   const isCurrent = failed === undefined ? age < MAX_SCAN_AGE_MS : failed.isOffline && age < offlineMs
   if (isCurrent) return {...assessment, evidence, state: assessment.condition === 'intact' ? 'ok' : 'unknown'}
-  return {...assessment, evidence, state: 'unknown', reason: failed?.message ?? 'the backup was not checked recently'}
+  return {
+    ...assessment,
+    evidence,
+    state: 'unknown',
+    reason: failed?.message ?? 'the autopilot has not recently checked that the backup still exists',
+  }
 }
 
 /**

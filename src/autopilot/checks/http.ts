@@ -214,7 +214,7 @@ function curlScript(check: HttpCheck): string[] {
     ...(followsRedirects(check) ? [] : ['  break']),
     '  authority=${url#*://} && authority=${authority%%[/?#]*}',
     '  case ${url%%:*}:${authority##*@}: in http:"$host":* | https:"$host":*) ;; *) break ;; esac',
-    `  [ $((redirects += 1)) -le ${MAX_REDIRECTS} ] || { echo 'redirects more than ${MAX_REDIRECTS} times'; exit; }`,
+    `  [ $((redirects += 1)) -le ${MAX_REDIRECTS} ] || { echo 'the URL redirects more than ${MAX_REDIRECTS} times'; exit; }`,
     'done',
     `answer=$(printf '%s' "$answer" | sed '$d')`,
   ]

@@ -28,8 +28,10 @@ export const push: CheckKind = {
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
     const {agoMs, isGood} = lastReport(service)
-    if (!isGood) return 'a script reported a failure to the push URL'
-    return agoMs > intervalMs ? `no script has reported to the push URL for ${formatDuration(agoMs / 1000)}` : undefined
+    if (!isGood) return 'the monitored script reported a failure'
+    return agoMs > intervalMs
+      ? `the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`
+      : undefined
   },
 }
 

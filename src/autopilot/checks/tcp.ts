@@ -37,7 +37,7 @@ export const tcp: CheckKind = {
       name: `port ${port}`,
       // Search /proc/net for a listening socket (state 0A). Unlike `ss` or `netstat`, /proc/net exists on every Linux
       // system.
-      script: `grep -qsE '^ *[0-9]+: [0-9A-F]+:${hex} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo nothing listens there`,
+      script: `grep -qsE '^ *[0-9]+: [0-9A-F]+:${hex} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo no process is listening on this port`,
     }
   },
 }

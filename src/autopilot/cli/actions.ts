@@ -105,7 +105,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           : await autopilot.part(RollbackRuns).find(service, updater.value)
         return found.map((point) => {
           const loss = hasOnlyImages(service.name, point.id) ? '' : '. All data written since then will be lost'
-          return `Return ${rollbackText(service.name, point)}${loss}`
+          return `This will ${rollbackText(service.name, point)}${loss}`
         })
       }),
     },

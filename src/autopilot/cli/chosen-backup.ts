@@ -96,7 +96,7 @@ export async function backupToRestore(context: RestoreCommand, mayAsk: boolean):
       await command.warning(`${finding.message} (finding ${finding.id})`)
     command.note(`newest backup: ${datedId(newest)}`)
     command.note(`held backup:   ${datedId(backup)}`)
-    const question = 'Restore the held backup instead? It was made before the data changed.'
+    const question = 'Restore the held backup instead? It was kept because it was made before the data changed.'
     const suggested = (await lacksPath(context, newest)) && !(await lacksPath(context, backup))
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', suggested)))) continue
     // If `--from` names a destination, look up the backup there by its time, because its ID differs from one

@@ -574,7 +574,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
     const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
     await this.warning(
-      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}. To skip a guest without this warning, add it under "services" like this: ${example}`,
+      `the config file does not list ${counted(guests.length, 'guest')}: ${names}. The autopilot only backs up listed guests. To silence this warning, list each guest under "services", e.g. with backups off: ${example}`,
     )
   }
 

@@ -51,12 +51,10 @@ async function askFor(task: string, prompt: Prompt): Promise<Result<ManualStep, 
 
 export function unknownDrill(name: string, drills: readonly Drill[]): Failure {
   const names = drills.map((drill) => drill.name)
-  const example = `{name: new-server, steps: [Install Proxmox VE on another computer, {restore: all}]}`
+  const addHint =
+    'Add the drill (recovery rehearsal) to the config file, e.g. drills: [{name: new-server, steps: [Install Proxmox VE on another computer, {restore: all}]}]'
   return failure('not-found', `drill "${name}" not found`, {
-    hint:
-      names.length === 0
-        ? `Add the drill to the config file, e.g. drills: [${example}]`
-        : didYouMean(name, names) || `Drills: ${names.join(', ')}`,
+    hint: names.length === 0 ? addHint : didYouMean(name, names) || `Drills: ${names.join(', ')}`,
   })
 }
 

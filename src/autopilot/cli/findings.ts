@@ -70,7 +70,7 @@ export async function reportUncovered(
   for (const {host, items = []} of hosts) {
     for (const {line, title} of items)
       await command.warning(
-        `no service backs up ${title} on ${host}. To back it up, add this line under "services" in the config file: ${line}`,
+        `${title} on ${host} is not backed up. To back it up, add this line under "services" in the config file: ${line}`,
       )
   }
 }

@@ -20,8 +20,7 @@ export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chose
 }
 
 export function heldWarning({backup, finding}: Held): string {
-  const held = `The backup ${datedId(backup)} is from before this change`
-  return `${finding.message} (finding ${finding.id}). ${held}; to restore it, add --backup ${shellWord(backup.id)}`
+  return `${finding.message} (finding ${finding.id}). The backup ${datedId(backup)} is from before this problem. To restore that backup instead, add --backup ${shellWord(backup.id)}`
 }
 
 export function datedId({id, time}: Backup): string {

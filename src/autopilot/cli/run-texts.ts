@@ -136,15 +136,12 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
     .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
 }
 
-/**
- * Describes the target of a rollback, for example `dns to its state from DATE`. Messages put "roll back" in front of
- * this text.
- */
+/** Describes a planned rollback, for example `roll back dns to its state from DATE`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
   return hasOnlyImages(service, id)
-    ? `${service} to its Docker images from ${date}, and keep its data`
-    : `${service} to its state from ${date}`
+    ? `roll back ${service} to its Docker images from ${date}, and keep its data`
+    : `roll back ${service} to its state from ${date}`
 }
 
 /** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */

@@ -90,7 +90,7 @@ export class SettingsWatch {
     const alone = await this.reader.load()
     if (alone.isErr()) return alone
     if (alone.value.file !== file)
-      return fail('refused', `the config file ${file} is no longer approved`, {
+      return fail('refused', `the config file ${file} needs your approval again before the daemon can reload it`, {
         hint: `To approve the config file: homelab config trust ${shellWord(file)}`,
       })
     if (alone.value.guests === undefined) return alone

@@ -177,9 +177,9 @@ function captureDuringInterruption(
     )
     if (copied.isErr()) {
       await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
-      const pausedOrStopped = interruption.consistency === 'pause' ? 'paused' : 'stopped'
+      const pauseOrStop = interruption.consistency === 'pause' ? 'pause' : 'stop'
       const problem = {
-        problem: `cannot copy the database while its server is ${pausedOrStopped}: ${copied.error.message}`,
+        problem: `cannot ${pauseOrStop} the database server and copy its files: ${copied.error.message}`,
         remedy: 'Check the free space in /var/tmp',
       }
       return ok(reachable.map((outcome) => ({...outcome, problem})))

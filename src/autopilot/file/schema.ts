@@ -184,7 +184,7 @@ const destinationKeys = {
   ),
   max_age: optional(
     duration,
-    'Maximum age of the newest backup at this destination, such as `10d`. If a copy destination sets `max_age` or `schedule`, being offline is not a problem until its newest copy exceeds the maximum age. Default: twice the time between scheduled runs.',
+    'Maximum age of the newest backup at this destination, such as `10d`. A copy destination may stay offline until its newest copy reaches this age, provided that it has its own `max_age` or `schedule`. Default: twice the time between scheduled runs.',
   ),
   read_back: optional(
     titled(
@@ -431,7 +431,7 @@ const serviceRestoreTesting = z.strictObject({
 const update = z.strictObject({
   strategy: described(
     z.enum([...PACKAGE_MANAGERS, 'compose', 'unraid', 'helper-script', 'script', 'plugin']),
-    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `unraid` updates a container with the scripts of Unraid, `helper-script` runs the `update` command of a container from the Proxmox community scripts, which downloads a script from the internet and runs it as root, `script` runs `command`, and `plugin` calls a plugin.',
+    'Update method. `apt`, `dnf` and `apk` upgrade packages. `compose` pulls new images. `unraid` updates a container with the Unraid scripts. `helper-script` runs `update` in a container created by the Proxmox community scripts. That command downloads a script from the internet and runs it as root. `script` runs your `command`. `plugin` calls a plugin.',
   ),
   command: optional(words, 'Command that installs the update. The update strategy `script` requires `command`.'),
   check: optional(
@@ -591,12 +591,12 @@ const deploy = z.strictObject({
   ),
   restore_as_root: optional(
     someGuests,
-    `Let a deployed autopilot restore guests from copies in folders and repositories, and restore guests with devices, bind mounts or other settings that only root may set. This makes its SSH key equivalent to root on the nodes. ${WHICH_GUESTS}`,
+    `Let a deployed autopilot restore guests as root. Root is required if the backup is in a folder or a restic repository, or if the guest has root-only settings such as devices or bind mounts. This setting makes its SSH key equivalent to root on the nodes. ${WHICH_GUESTS}`,
     false,
   ),
   storage_passwords: optional(
     z.boolean(),
-    'Let a deployed autopilot read the passwords of its Proxmox Backup Server storages, for the recovery kit and bundle. This makes its SSH key equivalent to root on the nodes.',
+    'Let a deployed autopilot read the passwords of its Proxmox Backup Server storages. It adds them to the printed recovery kit and the recovery bundle (config backup). This setting makes its SSH key equivalent to root on the nodes.',
     false,
   ),
   ssh_from: optional(
@@ -614,7 +614,7 @@ const deploy = z.strictObject({
 const common = {
   hypervisor: optional(
     z.union([hypervisor, z.literal('proxmox')]),
-    'Proxmox VE cluster that the autopilot manages. `hypervisor: proxmox` is short for `hypervisor: {type: proxmox}`. Default: the cluster of the current context.',
+    'Proxmox VE cluster that the autopilot manages. `hypervisor: proxmox` is short for `hypervisor: {type: proxmox}`. Default: the cluster of the current context (saved login).',
   ),
   hypervisor_host: optional(text, 'Short form of `hypervisor.host`.'),
   esxi_hosts: optional(listOf(esxiHostSchema), 'ESXi hosts on which the services of type `esxi` run.'),
@@ -628,7 +628,7 @@ const common = {
   ),
   program_timeout: optional(
     duration,
-    'How long tar, restic and other transfers may go without progress. A transfer that keeps moving data has no time limit. For other programs that have no shorter limit, such as database dumps, `program_timeout` limits the total run time.',
+    'Timeout for external programs. Transfers, such as tar and restic, time out only after this long without progress. Other programs, such as database dumps, time out after running this long, unless they have a shorter limit.',
     '12h',
   ),
   state_dir: optional(

@@ -160,7 +160,7 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
       ? insideCheck(check) === undefined &&
         'this check needs a network, but the temporary guests of restore tests have none'
       : compose === undefined
-        ? 'a restore test of files only compares their contents'
+        ? 'restore tests of file backups compare file contents and run no health checks'
         : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
     return reason === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${reason}`
   })
@@ -193,7 +193,7 @@ const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
   [
     'backup.restore_testing.notifications.include_rto_metrics',
-    'restore test notifications always say how long the restore took',
+    'the restore duration is always included in notifications about restore tests',
   ],
 ]
 

@@ -66,7 +66,7 @@ export class AutopilotInventory extends Service {
       )
       return wanted === undefined || names.has(wanted)
         ? ok(draftOf(resources, wanted, []))
-        : fail('not-found', `no storage "${wanted}" for backups found`, {hint: `Storages: ${[...names].join(', ')}`})
+        : fail('not-found', `no backup storage is named "${wanted}"`, {hint: `Storages: ${[...names].join(', ')}`})
     })
   }
 

@@ -28,7 +28,8 @@ export function adoptDestination(autopilot: Autopilot, name: string | undefined)
 
     if (adoptable.length === 0) {
       const destinationName = name ?? 'the primary destination'
-      return fail('not-supported', `cannot adopt ${destinationName}: it has no folder or repository`, {
+      const message = `cannot adopt (start using) ${destinationName}: it is not a backup folder or restic repository`
+      return fail('not-supported', message, {
         hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
       })
     }

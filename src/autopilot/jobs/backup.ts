@@ -279,7 +279,7 @@ function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Fa
   const message =
     service === name
       ? `${name} was not backed up, because its restore was not completed`
-      : `${name} was not backed up, because the restore of ${service}, which uses the same files, was not completed`
+      : `${name} was not backed up, because the restore of ${service} was not completed. Both services use the same files`
   return failure('refused', message, {
     hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
     details: {reason: 'restore-open', run},

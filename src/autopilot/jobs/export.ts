@@ -140,7 +140,7 @@ export function ensureBundle(
   const {installation, settings, state, timing} = autopilot
   const {bundle} = installation
   if (bundle === undefined)
-    return failAsync('not-supported', 'this autopilot installation cannot create recovery bundles')
+    return failAsync('not-supported', 'this autopilot installation cannot create recovery bundles (config backups)')
   return safeTry(async function* () {
     const content = yield* await bundle(autopilot, target.destination)
     const {digest, gaps, payload} = content
@@ -227,10 +227,10 @@ export function bundleNotes(autopilot: Autopilot): string[] {
     const command = `homelab autopilot backup run ${target.service.name}`
     const checked = state.rootId(checkKey(target))
     if (checked === KEPT) return []
-    if (newest === undefined) return `${where} has no recovery bundle; to store it: ${command}`
+    if (newest === undefined) return `${where} has no recovery bundle (config backup); to store it: ${command}`
     const validUntil = checked === FAILED ? newest.time : Math.max(newest.time, Number(checked) || 0) + GRACE_MS
     return backupTime > validUntil
-      ? `the recovery bundle in ${where} is older than its backups; to update it: ${command}`
+      ? `the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
       : []
   })
   return [...kept, ...outdated]
@@ -245,7 +245,7 @@ export function keptBundleNotes({settings, state}: Autopilot): string[] {
     .filter((target) => state.rootId(checkKey(target)) === KEPT)
     .map(
       (target) =>
-        `the recovery bundle in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
+        `the recovery bundle (config backup) in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
     )
 }
 
@@ -269,13 +269,13 @@ export function exportNotes(autopilot: Autopilot): string[] {
   const notes = catalog.openFindings(service.name).map(({message, nextStep}) => `${message}. ${nextStep}`)
   const isKept = autopilot.state.rootId(checkKey(primaryTarget(settings, service))) === KEPT
   if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS)
-    notes.push(`the last export of the cluster is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
+    notes.push(`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
 
   const gaps = exportGaps(newest)
   for (const cause of new Set(gaps.map(({leftOut}) => leftOut))) {
     const kinds = gaps.filter(({leftOut}) => leftOut === cause)
     const missingKinds = kinds.map(({name}) => name).join(', ')
-    const text = `the last export of the cluster is incomplete (${missingKinds}): ${cause}`
+    const text = `the last export of the cluster config is incomplete (${missingKinds}): ${cause}`
     notes.push([text, kinds[0]?.remedy].filter(Boolean).join('. '))
   }
 
@@ -295,7 +295,7 @@ function review(autopilot: Autopilot, target: Target, failed: Failure | undefine
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)
     return
-  const message = `cannot export the cluster: ${failed.message}`
+  const message = `cannot export the cluster config: ${failed.message}`
   const nextStep = retryStep(target.service)
   const draft: FindingDraft = {kind: 'export-failed', subject: '', severity: 'notice', message, nextStep}
   reportFindings(autopilot, scope, [draft])

@@ -217,7 +217,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
   // If listing the destination's backups failed, show that error as the reason why the backup is overdue. It is more
-  // helpful than the status "not checked recently".
+  // helpful than saying that the backup was not checked recently.
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const backupLabel = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const formatTime = zonedTimeFormatter(settings.timeZone)
@@ -301,7 +301,7 @@ function expireHolds(autopilot: Autopilot): void {
       catalog.saveFinding({...finding, remindedAt: now})
       const heldBackups = counted(finding.holds?.length ?? 0, 'backup')
       const expiryDate = zonedTimeFormatter(settings.timeZone)(expiry)
-      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. The protection began with this finding: ${finding.message}`
+      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. The protection was added because of this problem: ${finding.message}`
       const reminder = findingAlert(autopilot, {...finding, message})
       autopilot
         .part(Outbox)
@@ -324,5 +324,5 @@ export function storeCommand({destination, service}: Target): string {
 export function serverRepairHint(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
-  return `${name} is immutable, so it can only be repaired on its server. Run restic check --read-data there, and follow its advice. Then run here: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+  return `${name} is immutable, so it cannot be repaired from this machine. On the backup server, run restic check --read-data and follow its advice. Then, on this machine, verify and store the data again: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
 }

@@ -119,9 +119,9 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       ? ok(found)
       : fail(
           'not-found',
-          `this run includes the backup copy ${removed}, which is no longer configured in ${settings.file}`,
+          `cannot copy backups for ${removed}: this service and destination pair is no longer in ${settings.file}`,
           {
-            hint: 'Add the copy destination to the config file again, or start a new run',
+            hint: 'To resume copying, add the missing service or backup destination back to the config file',
           },
         )
   }

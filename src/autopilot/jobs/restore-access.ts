@@ -34,7 +34,7 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
       .sort()
       .join('\n'),
     severity: blocked.every(({isMinor}) => isMinor) ? 'notice' : 'problem',
-    message: `the current credentials cannot restore ${guests}: only root@pam may restore those settings, and ${blocked[0]?.reason}`,
+    message: `the current credentials cannot restore some settings of ${guests}. Only root@pam may restore them, and ${blocked[0]?.reason}`,
     nextStep: 'Allow SSH as root to the nodes, or log in as root@pam with a password',
   }
   reportFindings(autopilot, {service: ALL_SERVICES, kinds: ['not-restorable']}, blocked.length === 0 ? [] : [draft])

@@ -148,7 +148,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       const [name = '', bootId = '', restart] = trimmedLines(answer)
       if (name.split('.')[0] !== node) {
         return fail('refused', `the SSH address of ${node} connects to a different host, ${name}`, {
-          hint: `Set the node's address in the homelab context of this cluster: ssh: {hosts: {${node}: ADDRESS}}`,
+          hint: `Add the node's address to this cluster's context (connection settings) in the config file: ssh: {hosts: {${node}: ADDRESS}}`,
         })
       }
 

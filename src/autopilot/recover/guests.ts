@@ -72,7 +72,7 @@ export function planWithGuests(
       .map(({service}) => ({
         subject: service,
         message:
-          'the recovery bundle lacks the configuration of this guest, so its storages and devices are checked during its restore',
+          'cannot check the storages and devices of this guest in advance: its settings are not in the recovery bundle (config backup)',
       }))
     return ok({...cluster, guests, warnings: [...cluster.warnings, ...unchecked]})
   })

@@ -177,7 +177,7 @@ function planGuest(
   const placed = cluster?.guests.find(({vmid}) => vmid === saved?.vmid)
   if (saved === undefined || placed === undefined) {
     const hint = `To restore it: homelab autopilot backup restore ${name}`
-    return blocked(service, {message: 'the recovery bundle does not describe this guest', hint})
+    return blocked(service, {message: 'this guest is not listed in the recovery bundle (config backup)', hint})
   }
 
   const guest = {...placed, wasRunning: saved.wasRunning}
@@ -272,7 +272,10 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   const unsaved =
     request.only.length > 0 ? [] : settings.services.filter((service) => !service.backup && !isInCluster(service))
   const notes: Note[] = [
-    ...bundle.lacks.map((missingItem) => ({subject: 'autopilot', message: `the recovery bundle lacks ${missingItem}`})),
+    ...bundle.lacks.map((missingItem) => ({
+      subject: 'autopilot',
+      message: `the recovery bundle (config backup) lacks ${missingItem}`,
+    })),
     ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
     ...unsaved.map(({name}) => ({
       subject: name,
@@ -291,7 +294,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
     notes.push({
       subject: 'autopilot',
       message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,
-      hint: 'Connect or replace the primary destination. The status reports missing backups until you run: homelab autopilot backup run',
+      hint: 'Reconnect or replace the primary backup destination. Then store new backups there: homelab autopilot backup run',
     })
   }
 

@@ -101,7 +101,7 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
     )!
     const service = autopilot.settings.services.find((candidate) => candidate.name === planned.name)
     if (service === undefined)
-      return fail('not-found', `the service ${planned.name} is no longer in the recovery bundle`)
+      return fail('not-found', `the service ${planned.name} is no longer in the recovery bundle (config backup)`)
     const work = {autopilot, bundle: options.bundle, since: options.since, run, plan, planned, service}
     if (name === startStep(planned.name)) return startService(work)
     const startsNow = planned.isLate === true && autopilot.drivers.source(service).capabilities.startsService === true

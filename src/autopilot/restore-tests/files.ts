@@ -61,7 +61,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
   const needed = `restoring ${formatSize(sizeBytes)} for a test needs twice that much space`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
-    hint: 'Free some space there. A restore test can also use the backup folder, if no other user or machine can write to it',
+    hint: `Free some space in ${TEMPORARY}. Restore tests fall back to the backup folder only if it is local, has enough space, and is not writable by other users`,
   })
 }
 

@@ -83,7 +83,7 @@ export function extraCapabilities({config}: Pick<TestService, 'config'>): string
 export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
   if (config['network_mode'] === 'host') return `${name} uses the network of its host, so it cannot be isolated`
   const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
-  return key === undefined ? undefined : `${name} needs access to its host (${key})`
+  return key === undefined ? undefined : `${name} cannot be isolated from its host because of its "${key}" setting`
 }
 
 /**

@@ -44,7 +44,7 @@ export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds
  * test.
  */
 export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
-  return partial ? 'files match, only partly tested' : undefined
+  return partial ? 'files intact, service only partly tested' : undefined
 }
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */

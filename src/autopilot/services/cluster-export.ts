@@ -35,7 +35,7 @@ export const clusterExport: ServiceKind = {
     capture: () =>
       failAsync(
         'not-supported',
-        'the recovery bundle cannot be backed up like a service, because each destination gets its own bundle',
+        'the recovery bundle (config backup) cannot be backed up like a service. The autopilot creates it separately for each backup destination',
       ),
   }),
 }

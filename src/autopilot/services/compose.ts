@@ -36,7 +36,7 @@ export const compose: ServiceKind = {
     ),
     exclude_mounts: optional(
       z.array(path),
-      'Bind mounts of a `docker` service that are not backed up, such as a media library, by their paths on the host. Unlike with `exclude`, other mounts inside these folders are still backed up.',
+      'Host paths of bind mounts to skip in the backup of a `docker` service, such as a media library. A subfolder that has its own bind mount is still backed up. To skip such subfolders too, use `exclude`.',
     ),
   },
   withoutFiles:

@@ -29,7 +29,7 @@ export const libvirt: ServiceKind = {
     ),
     backup_paths: optional(
       z.array(path),
-      'Additional folders into which an in-place restore may write the disks of a libvirt VM. Set `backup_paths` to restore a deleted libvirt VM whose disks were outside `/var/lib/libvirt` and `/mnt/user/domains`. VMs that are restored under a new name or for a test go to the first folder.',
+      'Additional folders for the restored disks of a libvirt VM. To restore a deleted VM in place, list its disk folders here, unless they are in `/var/lib/libvirt` or `/mnt/user/domains`. Restore tests and restores under a new name use the first folder in the list.',
     ),
     host,
     post,

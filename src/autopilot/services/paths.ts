@@ -49,7 +49,7 @@ export const fileSettings = {
   ),
   sqlite: optional(
     z.string().check(z.regex(/^[\w.-]+$/)),
-    'File name of an SQLite database that must be among the backed-up files, such as `db.sqlite3`. The backup fails without it. SQLite databases are detected and copied safely without this key.',
+    'File name of an SQLite database that must be among the backed-up files, such as `db.sqlite3`. If the file is missing, the backup fails. SQLite databases are detected and copied safely even if you do not set this key.',
   ),
   databases: optional(
     z.array(database),

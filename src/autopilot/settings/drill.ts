@@ -50,7 +50,13 @@ export function drillProblems(
   return drills.flatMap(({name, steps}, index) => [
     ...(drills.findIndex((drill) => drill.name === name) === index
       ? []
-      : [{path: [index, 'name'], message: 'another drill already has this name', remedy: 'rename one of the drills'}]),
+      : [
+          {
+            path: [index, 'name'],
+            message: 'another recovery drill has this name',
+            remedy: 'give each recovery drill a unique name',
+          },
+        ]),
     ...steps.flatMap((step, at) =>
       (typeof step === 'string' ? [] : step.restore)
         .filter((service) => !stored.has(service) && (areAll || services.some((other) => other.name === service)))

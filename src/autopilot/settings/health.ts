@@ -145,7 +145,7 @@ function changeOf(
         event: 'service_recovered',
         name: current.name,
         since: current.since,
-        text: 'the health check runs again and passes',
+        text: 'the health check can run again, and it passes',
       },
     ]
   if (current.state === 'unknown')

@@ -27,7 +27,7 @@ export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Fa
   const isRefused = unread.some(({reason = ''}) => reason.startsWith('401'))
   return failure(
     isRefused ? 'refused' : 'unreachable',
-    `cannot check for all updates: ${skippedUpdateWarnings(unread).join('; ')}`,
+    `the update check is incomplete: ${skippedUpdateWarnings(unread).join('; ')}`,
     {
       ...(isRefused && {
         hint: unread.some(({name}) => name.includes('://enterprise.proxmox.com/'))

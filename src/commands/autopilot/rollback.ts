@@ -39,7 +39,7 @@ export default class AutopilotRollback extends AutopilotCommand {
     if (flags['dry-run']) {
       const backup = autopilot.part(UpdateBackups).find(wayBack.run, service!)
       const time = new Date(wayBack.time).toISOString()
-      const lines = [`would return ${rollbackText(args.service, wayBack)}`]
+      const lines = [`would ${rollbackText(args.service, wayBack)}`]
       if (backup !== undefined) {
         const action = flags['restore-data'] ? 'restore' : 'offer to restore'
         lines.push(
@@ -63,7 +63,7 @@ export default class AutopilotRollback extends AutopilotCommand {
       const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }
-    await confirm(this, `Return ${rollbackText(args.service, wayBack)}?`, flags)
+    await confirm(this, `Do you want to ${rollbackText(args.service, wayBack)}?`, flags)
     return this.report(autopilot, 1, ROLLBACKS, (onDone, onPhase) =>
       runs.returnTo(service!, wayBack, {parallel: 1, signal: this.signal, onDone, onPhase, confirmRestore}),
     )

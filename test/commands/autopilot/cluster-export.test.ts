@@ -103,7 +103,9 @@ describe('the daily cluster export', () => {
 
     day = 1
     await run('autopilot backup run')
-    expect((await run('autopilot status')).stderr).to.match(/the last export of the cluster is incomplete .*pve3/)
+    expect((await run('autopilot status')).stderr).to.match(
+      /the last export of the cluster config is incomplete .*pve3/,
+    )
     await cluster.simulator.powerOn('pve3')
     expect(await actions('0s')).to.have.keys('none', 'unknown')
   })

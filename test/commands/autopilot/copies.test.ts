@@ -188,7 +188,9 @@ describe('copies at other destinations', () => {
       fs.renameSync(at('usb'), at('drawer'))
       configure(backup, dns, db)
       await run('backup', 'run', 'dns')
-      expect((await left()).problem).to.contain("the recovery kit does not list this service's copy in vault yet")
+      expect((await left()).problem).to.contain(
+        'the recovery kit does not yet record that this service has backups in vault',
+      )
       await run('recovery-kit', '--yes')
       expect(await left()).to.include({service: 'dns', state: 'ok', place: 'vault'})
 

@@ -95,7 +95,7 @@ dpkg: error processing package pve-manager (--configure):
       const {exitCode, result} = await lab.run('upgrade-nodes', 'pve2', '--without-backups', ...words)
       const error = result.error ?? result.results[0].error
       expect([exitCode, error.message]).to.deep.equal([
-        ...[8, `cannot check for all updates: cannot read ${source}: 401 Unauthorized`],
+        ...[8, `the update check is incomplete: cannot read ${source}: 401 Unauthorized`],
       ])
       expect(error.hint).to.contain('homelab proxmox node no-subscription pve2')
     }

@@ -185,8 +185,8 @@ describe('autopilot recover', () => {
     await run('old', 'lxc delete dns --yes')
     burn()
     await recover('--only photos')
-    expect((await run('new', 'autopilot backup run photos')).stderr).to.contain('bundle in usb is not updated')
-    expect((await run('new', 'autopilot status', 10)).stderr).to.contain('the recovery bundle in usb is not updated')
+    expect((await run('new', 'autopilot backup run photos')).stderr).to.contain('(config backup) in usb is not updated')
+    expect((await run('new', 'autopilot status', 10)).stderr).to.contain('(config backup) in usb is not updated')
     expect(statuses(await recover())).to.include({dns: 'healthy'})
   })
 

@@ -102,7 +102,7 @@ describe('the recovery bundle and the kit', () => {
     for (const name of ['old', 'main', 'photos']) fs.rmSync(at(name), {recursive: true})
     fs.renameSync(at('usb'), at('mounted'))
     expect((await run('recover --kit kit.yaml --yes', 5, 'new')).stderr)
-      .to.contain('no recovery bundle found')
+      .to.contain('no recovery bundle (config backup) found')
       .and.contain('Check the recovery kit')
     expect((await run('recover --from mounted --yes', 8, 'new')).stderr).to.contain('cannot verify the signature')
 

@@ -86,7 +86,7 @@ describe('autopilot update', () => {
     expect(await lab.text('update', '--dry-run')).to.contain('would install the updates of db')
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
     await lab.run('update')
-    expect(await lab.text('rollback', 'db', '--dry-run')).to.contain('would return db to its state from')
+    expect(await lab.text('rollback', 'db', '--dry-run')).to.contain('would roll back db to its state from')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
   })
 

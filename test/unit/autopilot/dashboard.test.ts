@@ -423,7 +423,7 @@ describe('dashboard', () => {
     const problem = () => own.part(Checker).probe(check)
     expect(await problem()).to.equal(undefined)
     expect((await ask(`${pathname}/fail`, {}, {method: 'POST'})).status).to.equal(200)
-    expect(await problem()).to.equal('a script reported a failure to the push URL')
+    expect(await problem()).to.equal('the monitored script reported a failure')
     expect((await ask(pathname, {})).status).to.equal(200)
     expect(await problem()).to.equal(undefined)
     expect((await ask('/push/wrong', {})).status).to.equal(404)

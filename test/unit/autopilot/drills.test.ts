@@ -14,7 +14,7 @@ import {dice} from '../../helpers/random-clusters.js'
 
 describe('drills', () => {
   const clock = Object.assign(new FakeClock(), {random: dice(1).next})
-  const damaged = failure('check-failed', 'check: port 5432: nothing listens there')
+  const damaged = failure('check-failed', 'check: port 5432: no process is listening on this port')
   let drills: Drills
   let done: string[]
   let told: string[]

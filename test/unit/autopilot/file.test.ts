@@ -79,7 +79,7 @@ describe('the autopilot config file', () => {
     const settings = (await load(`backup: {root: /b}\nservices: [${services.join(', ')}]`))._unsafeUnwrap()
     expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
     expect(settings.warnings).to.deep.equal([
-      'the dns check in restore_testing of a has no effect: a restore test of files only compares their contents',
+      'the dns check in restore_testing of a has no effect: restore tests of file backups compare file contents and run no health checks',
       'the dns check in restore_testing of b has no effect: this check needs a network, but the temporary guests of restore tests have none',
     ])
   })
@@ -205,7 +205,7 @@ services:
       - restore: [one, two, none]`
     const services = {'one.yaml': 'name: one\ntype: vm', 'two.yaml': 'name: two\ntype: vm\nbackup: false'}
     const found = [
-      '4:5 drills[1].name: another drill already has this name (rename one of the drills)',
+      '4:5 drills[1].name: another recovery drill has this name (give each recovery drill a unique name)',
       ...['two', 'none'].map(
         (name) =>
           `7:9 drills[1].steps[1]: ${name} is not a service with backups enabled (correct the service name, or enable backups for the service)`,

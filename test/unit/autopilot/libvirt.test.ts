@@ -113,7 +113,7 @@ describe('a new libvirt VM from a backup', () => {
       [
         domain(disk('/a') + disk('/a', 'raw')),
         {'/a': qcow2()},
-        'shares an image with another disk, but describes it differently',
+        'shares an image with another disk, but specifies a different format or backing image for it',
       ],
       [domain('', '<os><nvram format="qcow2">/a</nvram></os>'), {'/a': qcow2({features: 4})}, 'external data file'],
       [

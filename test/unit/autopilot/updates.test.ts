@@ -214,7 +214,7 @@ describe('updates', () => {
     it('an unreadable package source is reported as possibly missing updates', async () => {
       const away = {name: 'http://deb.example.org', state: 'out of reach', reason: 'Connection refused'} as const
       find(away)
-      const text = 'cannot check for all updates: cannot read http://deb.example.org: Connection refused'
+      const text = 'the update check is incomplete: cannot read http://deb.example.org: Connection refused'
       expect(await start()).to.equal(`unreachable: ${text}`)
       expect((await new UpdateRuns(autopilot).check(service))._unsafeUnwrapErr().message).to.equal(text)
       find({...away, name: 'https://enterprise.proxmox.com/debian/pve', reason: '401 Unauthorized'})

@@ -93,7 +93,7 @@ export function copyQuestions(typed: Typed, environment: AppEnvironment): Questi
       when: isFolder,
       choices: () => [
         {value: '', text: 'No', details: 'anyone who has the disk can read the copies'},
-        {value: 'yes', text: 'Yes', details: 'uses restic; restoring needs the password in your recovery kit'},
+        {value: 'yes', text: 'Yes', details: 'restoring needs the restic password in your printed recovery kit'},
       ],
     },
     {

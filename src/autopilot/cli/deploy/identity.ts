@@ -26,7 +26,7 @@ import {shortList} from './grant-text.js'
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
-const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
+const COMMENT = 'This group identifies the homelab autopilot container. Do not add users to it'
 /**
  * Matches the marker by which `deploy` recognizes a container that it created but has not finished setting up. The same
  * marker must be in the container's notes and in the comment of the autopilot's Proxmox group.

@@ -175,7 +175,8 @@ export class DeployedKey {
       const accepted = await authorizeKeyOn(host, this.#names, acceptances[access], this.#ssh, batch)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
-        failures.push(`cannot authorize the autopilot's SSH key on ${accepted.error.message}`)
+        const hostAndReason = accepted.error.message
+        failures.push(`cannot authorize the autopilot's SSH key on ${hostAndReason}`)
         continue
       }
 

@@ -52,7 +52,7 @@ export async function removeDeployment(
     ...(container === undefined
       ? [`delete the API token of ${name}`]
       : [
-          `save the state of ${guestLabel(container)} on this machine`,
+          `copy the autopilot state from ${guestLabel(container)} to this machine`,
           'delete the container, its disks and its API token',
         ]),
     ...key.listedHosts.map((host) => `remove the autopilot's SSH key from ${host}`),

@@ -144,7 +144,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheld = [...new Set(restored.flatMap(({service}) => service ?? []))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
   )
-  const withheldText = `the key does not allow restores of ${shortList(withheld)} that need root or use a copy in a folder or repository. For those restores, add --local or set deploy.restore_as_root`
+  const withheldText = `the SSH key cannot restore ${shortList(withheld)} as root, or from backup copies in folders or repositories. For those restores, add --local or set deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
     ...on('sftp').map(

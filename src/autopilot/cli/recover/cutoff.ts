@@ -14,9 +14,9 @@ export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and restoring them may run malicious commands.'
 
 export const cutoffFlags = {
-  before: momentFlag({description: 'Recover the state from before a break-in at this time, e.g. 2026-01-31T18:00.'}),
+  before: momentFlag({description: 'After a break-in, use only backups from before this time, e.g. 2026-01-31T18:00.'}),
   fingerprint: textsFlag(
-    'Fingerprint of the trusted backups, as printed by `autopilot repository quarantine`. With --before, pass one for each remote repository.',
+    'Checksum printed by `autopilot repository quarantine`, to verify that a repository holds only trusted backups. With --before, pass one for each remote repository.',
     'HEX',
   ),
   trust: textsFlag(

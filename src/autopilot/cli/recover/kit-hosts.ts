@@ -12,7 +12,7 @@ export async function hostsInKit({programs, settings}: Autopilot): Promise<{
     const notes = await kindOf(service).kitNotes?.(service, programs)
     if (notes === undefined) continue
     if (notes.isOk()) sections[`host ${service.name}`] = notes.value
-    else missing.push(`the recovery notes for ${service.name}, which could not be collected: ${notes.error.message}`)
+    else missing.push(`the details needed to rebuild ${service.name}, which could not be read: ${notes.error.message}`)
   }
 
   return {sections, missing}

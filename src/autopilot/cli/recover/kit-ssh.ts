@@ -51,7 +51,7 @@ export async function sshInKit(
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
-  const lack = `an SSH key for ${name}. On the new machine, first run: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
+  const lack = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
   return {
     ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(valuesOf, programs)), key}),
     missing: key === undefined ? [lack] : [],

@@ -125,9 +125,9 @@ function kitDestination(
   const candidates = bundleTargets(autopilot.settings).map(({destination}) => destination)
   if (name !== undefined) {
     const named = candidates.find((destination) => destination.name === name)
-    const hint = `Destinations with a recovery bundle: ${candidates.map((other) => other.name).join(', ') || 'none'}`
+    const hint = `Destinations with a recovery bundle (config backup): ${candidates.map((other) => other.name).join(', ') || 'none'}`
     return named === undefined
-      ? fail('not-found', `--destination: ${name} holds no recovery bundle`, {hint})
+      ? fail('not-found', `--destination: ${name} holds no recovery bundle (config backup)`, {hint})
       : ok(named)
   }
 

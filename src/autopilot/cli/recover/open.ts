@@ -88,7 +88,7 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
     if (target === undefined) {
       const hint =
         'Only folders and restic repositories hold a recovery bundle. No bundle is stored if backup.export_cluster is false'
-      return fail('not-found', `--from: ${name} holds no recovery bundle`, {hint})
+      return fail('not-found', `--from: ${name} holds no recovery bundle (config backup)`, {hint})
     }
 
     const autopilot = await host.open(settings)

@@ -131,7 +131,9 @@ export function readBundle(
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer
-        ? ['the latest changes, because a newer bundle is damaged or has no valid signature']
+        ? [
+            'the latest config changes. A newer config backup was skipped because it is damaged or has no valid signature',
+          ]
         : []
       return ok({time: backup.time, index, exportFiles, skipped})
     }
@@ -154,23 +156,20 @@ export function withCutoff(
 
 function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
   if (cutoff !== undefined) {
-    return failure(
-      'not-found',
-      `no recovery bundle from before ${new Date(cutoff.time).toISOString()} found in ${address}`,
-      {
-        hint: 'Check the repository address and the --before time. --before uses the modification times of the repository files, so a copy of the repository must preserve them',
-      },
-    )
+    const cutoffTime = new Date(cutoff.time).toISOString()
+    return failure('not-found', `${address} has no recovery bundle (config backup) from before ${cutoffTime}`, {
+      hint: 'Check the repository address and the --before time. --before uses the modification times of the repository files, so a copy of the repository must preserve them',
+    })
   }
 
-  return failure('not-found', `no recovery bundle found in ${address}`, {
+  return failure('not-found', `no recovery bundle (config backup) found in ${address}`, {
     hint: 'Check that the address is correct and the backup disk is mounted. A destination has no recovery bundle until the first backup has run',
   })
 }
 
 async function requireNoSigns({trust}: RecoveryHost, address: string, signs: string[]): Promise<Result<void, Failure>> {
   if (signs.length === 0) return ok()
-  const problem = `${address} may have forged backups: ${signs.join('; ')}`
+  const problem = `${address} may contain forged backups: ${signs.join('; ')}`
   if (
     await trust?.(
       `${problem}. If there was a break-in, answer no and add --before WHEN. Use the newest backups anyway?`,
@@ -184,7 +183,7 @@ async function requireNoSigns({trust}: RecoveryHost, address: string, signs: str
 }
 
 async function requireTrust({trust}: RecoveryHost, address: string): Promise<Result<void, Failure>> {
-  const problem = `cannot verify the signature of the recovery bundle in ${address}`
+  const problem = `cannot verify the signature of the recovery bundle (config backup) in ${address}`
   const risk =
     'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
   if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()

@@ -17,7 +17,7 @@ export async function rehearseRecovery(
   autopilot: Autopilot,
 ): Promise<Result<RecoveryPlan, Failure>> {
   if (bundleTargets(autopilot.settings).length === 0) {
-    return fail('not-found', 'cannot rehearse a recovery: no destination holds a recovery bundle', {
+    return fail('not-found', 'cannot rehearse a recovery: no destination holds a recovery bundle (config backup)', {
       hint: 'Set backup.root or add a restic repository to backup.copies, and leave backup.export_cluster on. Without a recovery bundle, the cluster settings cannot be recovered',
     })
   }

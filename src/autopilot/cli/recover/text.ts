@@ -44,7 +44,7 @@ export function planText({bundle, manual, mapping, problems, services, warnings}
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
   const kept = services.filter(({action}) => action === 'keep').map(({name}) => name)
   return [
-    `Recovery bundle from ${asTime(bundle.time)}, in ${bundle.destination}`,
+    `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
     ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
     ...section('Existing guests that will be kept, without checking their disks', kept),
     ...section('Cannot be restored', services.flatMap(({reason}) => reason ?? []).map(noteLine)),

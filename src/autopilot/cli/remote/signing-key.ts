@@ -25,7 +25,7 @@ export function shareSigningKey(
 ): ResultAsync<void, Failure> {
   const [local, remote] = [path.join(secretsFolder(environment), 'backup-key'), `${FOLDER}/secrets/backup-key`]
   const container = guestLabel(inside.place.container)
-  return inside.run('read the signing key', `[ ! -e ${remote} ] || cat ${remote}`).andThen((deployed) => {
+  return inside.run('read the backup signing key', `[ ! -e ${remote} ] || cat ${remote}`).andThen((deployed) => {
     const own = fs.existsSync(local) ? fs.readFileSync(local, 'utf8').trim() : undefined
     if (deployed === '') {
       if (own !== undefined && !KEY.test(own)) return damaged(local)

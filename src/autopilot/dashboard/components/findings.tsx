@@ -105,9 +105,10 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
       </State>
       {held !== undefined && (
         <p class="detail">
-          The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change. It will not be
-          deleted until{' '}
-          {holdExpiresAt === undefined ? 'you acknowledge this finding' : clock.text(Date.parse(holdExpiresAt))}.
+          The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change.{' '}
+          {holdExpiresAt === undefined
+            ? 'The backup is kept until you acknowledge this finding.'
+            : `The backup is kept until ${clock.text(Date.parse(holdExpiresAt))}.`}
         </p>
       )}
       {steps.map((step) => (

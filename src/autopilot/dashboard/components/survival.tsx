@@ -61,7 +61,7 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
   const affected = survivors.filter((survivor) => isAffected(survivor))
   const groups = new Map<string, Survivor[]>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
-    const {place, problem = 'no backup would survive', state} = survivor
+    const {place, problem = 'no backup would survive this disaster', state} = survivor
     const text = state === 'ok' ? `restore from ${place === PRIMARY ? 'the primary destination' : place}` : problem
     groups.set(text, [...(groups.get(text) ?? []), survivor])
   }

@@ -155,7 +155,7 @@ export class PackedEntries {
 
 /** Returns the entries of a file list that match a query. Fails with `task-failed` if the list cannot be read. */
 export function collectFiles(entries: Entries, query?: FileQuery): Async<readonly FileEntry[]> {
-  return tryFiles('read the list of files', async () => {
+  return tryFiles('read the file list of the backup', async () => {
     const {add, files} = fileCollector(query)
     for await (const entry of entries) add(entry)
     return files

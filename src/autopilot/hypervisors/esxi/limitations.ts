@@ -45,7 +45,7 @@ function ofFreeLicense({isRunning}: Vm): Limitation[] {
     limitation(
       'power',
       'start and stop do not work for this VM',
-      'Start and stop the VM in the ESXi Host Client. Backups work while the VM is off',
+      'To start or stop the VM, use the ESXi Host Client. Backups work while the VM is off',
     ),
     limitation(
       'restore',

@@ -121,7 +121,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
         return err(
           unusable(
-            `disk ${disk.target} shares an image with another disk, but describes it differently (format or backing image)`,
+            `disk ${disk.target} shares an image with another disk, but specifies a different format or backing image for it`,
           ),
         )
       moves.set(move.number, move)

@@ -53,7 +53,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
       const reason =
         backup.from === undefined
           ? `${backup.id} ${UNSIGNED}`
-          : `the only backups of ${service} came from ${backup.from}, so they may belong to a different guest`
+          : `the only backups found for ${service} may be of a different guest. Their origin is ${backup.from}`
       return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
     }
 

@@ -189,7 +189,7 @@ class LenientRun {
       const message = `the existing settings are left unchanged; the old cluster had ${valuesOf(report)}`
       this.note(
         resource,
-        isDisabled ? disabledStorage(resource, 'it was not available during the recovery') : {message},
+        isDisabled ? disabledStorage(resource, 'the recovery could not access its disk or server') : {message},
       )
       return undefined
     }

@@ -203,7 +203,7 @@ export class NetworkPlan {
     const base = old === undefined || isOvs ? {type: 'bridge', autostart: '1'} : old
     if (base !== old)
       lost.push(
-        isOvs ? 'Open vSwitch and its ports' : 'its ports, because the cluster export does not describe this interface',
+        isOvs ? 'Open vSwitch and its ports' : 'bridge ports (the cluster export has no settings for this interface)',
       )
     if (name !== oldName) patch['comments'] = `${renamedFrom(oldName)} ${textOf(old, 'comments')}`.trim()
 
@@ -222,7 +222,11 @@ export class NetworkPlan {
       const ports = splitList(applyPatch(base, {})[key])
       const kept = ports.filter((port) => this.claim(oldNode, port, name))
       patch[key] = kept.join(' ') || null
-      lost.push(...ports.filter((port) => !kept.includes(port)).map((port) => `the port ${port} (missing or in use)`))
+      lost.push(
+        ...ports
+          .filter((port) => !kept.includes(port))
+          .map((port) => `the network port ${port} (missing on this node, or already in use)`),
+      )
     }
 
     this.plannedOn(node).set(name, applyPatch(base, patch))

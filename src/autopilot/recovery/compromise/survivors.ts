@@ -88,11 +88,11 @@ export async function survivorsOfCompromise(
       return undefined
     const [kitOrBundle] = opening
     if (kitOrBundle !== undefined)
-      return `${kitOrBundle.name} does not list this service's copy in ${name} yet; ${kitOrBundle.update}`
+      return `${kitOrBundle.name} does not yet record that this service has backups in ${name}; ${kitOrBundle.update}`
     if (storage === undefined && source !== name)
-      return `${name} has no recovery bundle; to store it: homelab autopilot backup copy --to ${name}`
+      return `${name} has no recovery bundle (config backup); to store it: homelab autopilot backup copy --to ${name}`
     if (source === undefined && bundleTargets(settings).length > 0)
-      return `no recovery bundle would survive a break-in, so a recovery could not find the backups in ${name}`
+      return `no recovery bundle (config backup) would survive a break-in, so a recovery could not find the backups in ${name}`
     return storage === undefined
       ? `no current recovery kit has the password of ${name}; to print a new kit: ${printCommand}`
       : `no current recovery kit has the connection details of ${name}; to print a new kit: ${printCommand}`
@@ -132,8 +132,16 @@ function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly Pr
     // A recovery bundle on an encrypted destination contains the passwords of all destinations.
     const hasPasswords = isEncrypted(backup)
     if (hasPasswords && !hasKit) return []
-    const update = `to update the bundle: homelab autopilot backup copy --to ${name}`
-    return [{name: `the recovery bundle in ${name}`, update, hasKit, hasPasswords, targets: bundledTargets(receipt)}]
+    const update = `to update this config backup: homelab autopilot backup copy --to ${name}`
+    return [
+      {
+        name: `the recovery bundle (config backup) in ${name}`,
+        update,
+        hasKit,
+        hasPasswords,
+        targets: bundledTargets(receipt),
+      },
+    ]
   })
   const inKits = kits
     .filter(({destination, digests}) => destination === undefined || 'config' in digests)
@@ -187,7 +195,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation
       ? undefined
-      : `the disconnected disk of ${name} may no longer exist: it has been offline for too long, or max_age is not set`
+      : `cannot rely on the disconnected disk of ${name}: it has been offline for too long, or no offline limit (max_age) is set`
     outcomes.push({target, receipt: other, doubt})
   }
 

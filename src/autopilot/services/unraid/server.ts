@@ -27,7 +27,7 @@ export const unraid: ServiceKind = {
   withoutFiles: 'to back up other files, add a second service of type generic',
   system: {
     recoveryHint:
-      'Copy the config folder to a new boot device, without super.dat and pools (the old disk assignments). Then assign the disks as listed in the recovery kit',
+      'Copy the config folder to a new boot device, without super.dat and pools (the old disk assignments). Then assign the disks as listed in your printed recovery kit',
   },
   checks: () => [{type: 'unraid'}],
   finder: {

@@ -117,7 +117,7 @@ export function withArrayChecks(
       ...paths.map((name) => ({
         name,
         leftOut: 'this part of the Unraid share is on another disk, outside the backed-up path',
-        remedy: `use ${sharePath(name)} as the path, or let the Unraid mover bring these files back`,
+        remedy: `back up ${sharePath(name)} instead, or let the Unraid mover move these files to the backed-up disk`,
       })),
     ])
   }

@@ -64,7 +64,7 @@ export function checkAssignments(
   const reason = `older disk assignments in ${assignment} could make Unraid overwrite a data disk`
   return errAsync(
     failure('refused', `cannot restore ${requestedFiles} in place: ${reason}`, {
-      hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as the recovery kit lists them',
+      hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as listed in your printed recovery kit',
     }),
   )
 }

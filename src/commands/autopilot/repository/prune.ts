@@ -65,7 +65,7 @@ export default class AutopilotRepositoryPrune extends BaseCommand {
     const {expired, signs, snapshots} = plan
     for (const sign of signs) await this.warning(`possible break-in: ${sign}`)
     if (signs.length > 0 && flags['warnings-as-errors'])
-      this.fail('warnings-as-errors', `${folder} may have forged backups`, {
+      this.fail('warnings-as-errors', `${folder} may contain forged backups`, {
         hint: quarantineHint(folder),
         details: {signs},
       })

@@ -133,7 +133,7 @@ esac`
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)
     expect(problems().join())
-      .to.contain('cannot copy the database while its server is paused')
+      .to.contain('cannot pause the database server and copy its files')
       .and.contain('the daemon is gone')
   })
 

@@ -64,8 +64,12 @@ export class KeyHosts {
       // An unreadable file gets the same `config-invalid` error as one with invalid entries.
     }
 
-    return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {
-      hint: 'Repair that file, or delete it. If you delete it, manually remove the SSH key of the autopilot from hosts that are no longer in the config file',
-    })
+    return fail(
+      'config-invalid',
+      `cannot read ${this.file}, which lists the hosts that accept the autopilot's SSH key`,
+      {
+        hint: 'Repair that file, or delete it. If you delete it, manually remove the SSH key of the autopilot from hosts that are no longer in the config file',
+      },
+    )
   }
 }

@@ -100,7 +100,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   if (tested.length === 0) return []
   const {first, last} = guests.settings.restoreTests.vmids
   const scope = {...NOTHING, vmids: rangePattern(first, last)}
-  const testGuests = `test guests with the VMIDs ${first}-${last}`
+  const testGuests = `the test guests (VMIDs ${first}-${last})`
   const containers = tested.filter(isContainer)
   const vms = guests.withNodes('root-only restores').filter((need) => !isContainer(need) && hasGuest(tested, need))
   const grants: NodeGrant[] = [

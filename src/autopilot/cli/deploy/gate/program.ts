@@ -101,8 +101,8 @@ __DATA__
 `
 
 const REFUSAL =
-  'the SSH key of the autopilot may not run this command. If the config file or the guest has changed, run: homelab autopilot deploy. ' +
-  'For a restore that needs root or uses a backup copy, set deploy.restore_as_root or add --local'
+  'the SSH key of the autopilot is not allowed to run this command. If the config file or the guest has changed, run: homelab autopilot deploy. ' +
+  'To restore as root or from a backup copy, set deploy.restore_as_root or add --local'
 
 /**
  * Returns the Perl script that limits the autopilot's SSH key to the commands that `rules` allow.

@@ -81,9 +81,8 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
     // read the policy, which a backup-only key cannot do.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
-    return ok(
-      isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy too') : REFUSED,
-    )
+    const reason = 'the S3 access key can read the bucket policy, so it can probably remove the policy too'
+    return ok<ProbeResult>(isAdministrator ? {isRefused: false, reason} : REFUSED)
   })
 }
 

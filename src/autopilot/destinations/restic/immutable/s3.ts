@@ -26,7 +26,7 @@ export function openBucket(address: string, login: Login): Async<Bucket> {
     if (!URL.canParse(text) || !login['AWS_ACCESS_KEY_ID'] || !login['AWS_SECRET_ACCESS_KEY'])
       return fail(
         'not-supported',
-        'the deletion test needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment_file',
+        'the immutability test needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment_file',
       )
     const {origin, pathname} = new URL(text)
     const [bucket, ...prefix] = pathname.split('/').filter(Boolean)

@@ -28,7 +28,7 @@ export function arrivedBy(
     return snapshotArrivals(folder.path).map((times) => snapshots.filter(({id}) => (times.get(id) ?? Infinity) <= time))
   const problem =
     fingerprints.length === 0
-      ? 'their dates may be forged, and only the repository server knows which were uploaded before the break-in'
+      ? 'snapshot dates may be forged, and only the repository server knows which snapshots were uploaded before the break-in'
       : 'the snapshots older than --before do not match the given --fingerprint, so they may have been tampered with'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
     hint: `On the repository server, change the login credentials, and then run: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,

@@ -116,7 +116,7 @@ function prune(
       onPhase('delete unused data')
       yield* restic.run(['prune', '--no-cache', ...repackLimit(folder)], {isUrgent: true})
       const after = yield* listArrivals(folder, ['data', 'index', 'snapshots'])
-      onPhase('check the remaining data')
+      onPhase('check the repository after pruning')
       yield* verify()
       yield* change(() => markVerified(folder, after))
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})

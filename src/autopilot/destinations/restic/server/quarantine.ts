@@ -33,7 +33,7 @@ export function planQuarantine(folder: string, time: number): Result<Quarantine,
     if (lacking !== undefined) {
       return fail(
         'refused',
-        `the quarantine would leave no usable repository: ${path.join(folder, lacking)} has no files that were uploaded before ${new Date(time).toISOString()}`,
+        `cannot quarantine the files uploaded after ${new Date(time).toISOString()}: the repository would be unusable, with no files left in ${path.join(folder, lacking)}`,
         {
           hint: 'Check the time given in --after. The quarantine relies on file modification times, which are lost if the repository is copied without cp -a or pruned directly with restic',
         },

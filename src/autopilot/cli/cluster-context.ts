@@ -11,10 +11,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 
 /**
- * Returns the connection settings for a config file's cluster. With `hypervisor.host`, the trusted certificate and
- * default credentials come from an earlier `homelab auth login` to that host. Fails with `config-invalid` if there was
- * none. Also fails if the saved connection or password cannot be loaded.
- * @param typed the value of `--context`
+ * Returns the connection settings for a config file's cluster. Fails if the saved connection or its password cannot be
+ * loaded. Fails with `config-invalid` if the file names a `hypervisor.host` that the user has never logged in to.
+ * @param typed the saved connection that the user chose with `--context`
  */
 export async function clusterContext(
   environment: AppEnvironment,

@@ -47,7 +47,7 @@ export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Asy
       const index = outcomes.findIndex((outcome) => isSqlite(outcome) && outcome.database.path === Source)
       if (index === -1) continue
       if ((await host.run(HAS_HIDDEN_WAL, {args: [Source, `${container.id}:${Destination}`]})).isErr()) continue
-      const problem = `the newest changes of the database are in the write-ahead log ${Destination}-wal, which exists only inside the container`
+      const problem = `the newest changes of the database are in ${Destination}-wal, which exists only inside the container`
       const remedy = 'Stop the container, and mount the whole database folder into it instead of only the database file'
       reported[index] = {...outcomes[index]!, problem: {problem, remedy}}
     }

@@ -37,7 +37,7 @@ export function watchBoot(
     const text = await vm.readConsole()
     const [problem] = BOOT_FAILURE.exec(text) ?? []
     if (problem !== undefined) return fail('check-failed', `the serial console of the VM shows "${problem}"`)
-    return LOGIN.test(text) ? ok('login prompt on the serial console') : undefined
+    return LOGIN.test(text) ? ok('login on the serial console') : undefined
   }
 
   const late = (why: 'interrupted' | 'timeout'): Result<undefined, Failure> =>

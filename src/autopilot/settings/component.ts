@@ -65,8 +65,26 @@ export interface DumpRecord {
   readonly format?: string
 }
 
+/** Reasons that are stored in backups and compared later, so their text must not change. `reasonText` displays them. */
+export const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
+export const EXCLUDED = 'pre writes it to an excluded path'
+export const MISPLACED = 'pre writes it to another folder'
+export const NO_LONGER_USED = 'the last backup had it, but nothing uses it any more'
+
+const REASON_TEXTS = new Map([
+  [NOT_WRITTEN, 'the pre hook did not update this database dump'],
+  [EXCLUDED, 'the pre hook writes this database dump to an excluded path'],
+  [MISPLACED, 'the pre hook writes this database dump outside the backed-up folders'],
+  [NO_LONGER_USED, 'this path was in an earlier backup, but the service no longer uses it'],
+])
+
+/** Converts the stored reason why a disk, path or database is not protected into a message for the user. */
+export function reasonText(stored: string): string {
+  return REASON_TEXTS.get(stored) ?? stored
+}
+
 /** Returns a sentence that explains why a disk, volume, path or database is not in a backup, and how to include it. */
-export function leftOutText({leftOut, name, remedy}: Component): string {
-  const problem = `${name} is not in the backup: ${leftOut}`
+export function leftOutText({leftOut = '', name, remedy}: Component): string {
+  const problem = `${name} is not in the backup: ${reasonText(leftOut)}`
   return remedy === undefined ? problem : `${problem}. To include it: ${remedy}`
 }

@@ -5,18 +5,10 @@ import type {Receipt} from '../catalog/records.js'
 import {isWithin, query} from '../programs/paths.js'
 import type {Programs} from '../programs/program.js'
 import {literalPattern, isListed, listingProgram} from '../programs/tar.js'
-import type {Component} from '../settings/component.js'
+import {EXCLUDED, MISPLACED, type Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {findDamage, identify, type Contents} from './hook-dumps/contents.js'
-import {
-  componentsOf,
-  EXCLUDED,
-  knownDumps,
-  MISPLACED,
-  type CheckedDump,
-  type FoundFile,
-  type KnownDump,
-} from './hook-dumps/history.js'
+import {componentsOf, knownDumps, type CheckedDump, type FoundFile, type KnownDump} from './hook-dumps/history.js'
 import {
   hasArchiveName,
   hasDumpName,

@@ -3,7 +3,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import {isSystemPath} from '../programs/docker/compose-project.js'
 import {isWithin, outermost, query} from '../programs/paths.js'
-import type {Component} from '../settings/component.js'
+import {NO_LONGER_USED, type Component} from '../settings/component.js'
 import {canonicalPath} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {filesBesideBackups} from './backup-folders.js'
@@ -16,8 +16,6 @@ const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /
 /** If more paths than this are missing from a backup, the warning names their parent folders instead. */
 const MAX_PATHS = 5
 const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
-
-const NO_LONGER_USED = 'the last backup had it, but nothing uses it any more'
 
 interface Known {
   /** The backed-up paths, with symbolic links resolved. */

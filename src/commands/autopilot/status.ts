@@ -14,6 +14,7 @@ import {Survival} from '../../autopilot/recovery/survival.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/settings/target.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
 import {reportDaemon} from '../../autopilot/cli/remote/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
@@ -120,15 +121,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   private showLeft(rows: readonly Survivor[]): object {
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
-      columns: [
-        {key: 'service'},
-        {key: 'state', default: false},
-        {key: 'isThere', header: 'ORIGINAL', format: (isThere) => (isThere === true ? 'survives' : 'lost')},
-        {key: 'place', header: 'BACKUP IN'},
-        {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
-        {key: 'time', format: asTime, default: false},
-        {key: 'problem', isText: true, isFootnote: true, default: rows.some(({problem}) => problem !== undefined)},
-      ],
+      columns: survivorColumns(rows),
       nameKey: 'service',
       empty: 'no services in the config file. To add one: homelab autopilot add folder',
     })

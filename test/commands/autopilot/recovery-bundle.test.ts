@@ -206,7 +206,7 @@ describe('the recovery bundle and the kit', () => {
       ['folder: /mnt\nsigning_key: SECRET', 'must have 43'],
       ['folder: /mnt\npassword: "SECRET', 'line 2'],
       ['password: SECRET', 'no "folder" or "repository" line'],
-      ['config: {../.bashrc: SECRET}', 'mistyped'],
+      ['config: {../.bashrc: SECRET}', 'invalid value'],
     ] as const) {
       fs.writeFileSync(at('kit.yaml'), text)
       expect(readKit(at('kit.yaml'))._unsafeUnwrapErr().message)

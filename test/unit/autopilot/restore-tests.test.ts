@@ -80,7 +80,7 @@ describe('restore tests', () => {
     label: `g${vmid} (VM ${vmid})`,
     isolate: () => takes(1, 'isolate'),
     start: () => takes(2, 'start'),
-    watch: () => takes(20, 'watch').map(() => 'login prompt on the serial console'),
+    watch: () => takes(20, 'watch').map(() => 'login on the serial console'),
     execute: (script) => okAsync().andThen(() => inside(script)),
     delete: () => takes(0, `delete ${vmid}`).map(() => void guests.delete(vmid)),
     ...replaced,
@@ -223,7 +223,7 @@ describe('restore tests', () => {
     expect(notes).to.deep.equal([
       'db: its guest agent is off, so the test only boots the guest, without health checks 0',
     ])
-    expect(results[0]).to.have.nested.property('value.checks').that.deep.equals(['login prompt on the serial console'])
+    expect(results[0]).to.have.nested.property('value.checks').that.deep.equals(['login on the serial console'])
     expect(results[0]).to.have.nested.property('value.warnings').that.has.length(1)
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'watch', 'delete 900'])
   })

@@ -16,7 +16,7 @@ export interface ClusterFacts {
 }
 
 interface Space {
-  /** Every storage that would get backups. */
+  /** The storages that the new config file sends backups to. */
   readonly rooms: readonly StorageCapacity[]
   /** Services that are left out of the space estimate, because their size or destination is unknown. */
   readonly unknown: readonly string[]

@@ -52,7 +52,7 @@ export async function askStartPlan(
       : {
           value: 'serve',
           text: 'In this terminal',
-          details: 'no systemd found, so this terminal must stay open',
+          details: 'no systemd found; use a second terminal for other commands',
         },
   ]
   // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container

@@ -51,7 +51,7 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
   const hasLogin = (content.variables ?? content.files) !== undefined
   return [
     isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
-    isLocal && `read all backups at ${destination} if they also have access to the backup disk`,
+    isLocal && `read all backups at ${destination} (this also needs access to the backup disk)`,
     hasLogin && 'use your account at the storage provider, as far as the credentials in this kit allow',
     ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
     (hasEncryptedBundle || config !== undefined) &&

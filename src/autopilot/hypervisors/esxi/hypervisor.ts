@@ -28,7 +28,7 @@ export function esxiGuest(service: ServiceSettings, autopilot: Autopilot): Hyper
   }
 }
 
-/** Returns the features that will not work for the VM of a service. Fails like `findLimitations`. */
+/** Lists the autopilot features that the ESXi host cannot provide for a VM. Passes on ESXi API failures. */
 export function esxiLimitations(service: ServiceSettings, autopilot: Autopilot): Async<readonly Limitation[]> {
   return withDriver(service, autopilot, (driver) => driver.limitations())
 }

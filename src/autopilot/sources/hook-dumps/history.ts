@@ -2,15 +2,8 @@ import {posix} from 'node:path'
 import {defined} from '../../../domain/defined.js'
 import type {Receipt} from '../../catalog/records.js'
 import {isWithin} from '../../programs/paths.js'
-import type {Component, DumpRecord} from '../../settings/component.js'
+import {EXCLUDED, NOT_WRITTEN, type Component, type DumpRecord} from '../../settings/component.js'
 import {hasArchiveName, hasDumpName, matcherOf} from './names.js'
-
-/**
- * The messages for problems with a database dump. Existing backups store these exact texts, so they must not change.
- */
-const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
-export const EXCLUDED = 'pre writes it to an excluded path'
-export const MISPLACED = 'pre writes it to another folder'
 
 const REMEDY = 'check the command in the pre hook'
 /**

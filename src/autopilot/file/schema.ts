@@ -318,7 +318,7 @@ const backup = z.strictObject({
   ),
   system_files: optional(
     z.boolean(),
-    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads the system files over SSH. The corosync authentication key is included only at encrypted destinations, and never if the autopilot is deployed to a container.',
+    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads the system files over SSH. Encrypted destinations also get the corosync authentication key. An autopilot that is deployed to a container never reads that key.',
     false,
   ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),

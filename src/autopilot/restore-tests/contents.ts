@@ -54,7 +54,7 @@ function applicationOf({autopilot: {programs}, service}: RunningTest, root: stri
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {
     if (record !== undefined) return okAsync(record)
     return currentRecord(service, programs).orElse(({message}) =>
-      ok(`the backup does not describe the containers, and the original containers cannot be inspected: ${message}`),
+      ok(`the Docker container settings are not in the backup, and cannot be read from the host either: ${message}`),
     )
   })
 }

@@ -129,7 +129,7 @@ describeAsRoot('libvirt', () => {
       await succeeded(lab.backUp({...lab.service, type: 'generic', paths}))
 
       const {warnings} = await succeeded(restore(`${name}-copy`))
-      expect(warnings?.[0]).to.contain('lacks shared folder media')
+      expect(warnings?.[0]).to.contain('was restored without shared folder media')
       const clone = host.virsh('dumpxml', `${name}-copy`)
       expect(clone).to.contain("<link state='down'/>").and.to.contain("listen='127.0.0.1'")
       expect(clone).not.to.match(new RegExp(`52:54:00:00:00:01|${host.virsh('domuuid', name)}|/srv|homelab:`))

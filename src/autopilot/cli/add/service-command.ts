@@ -161,7 +161,7 @@ function hostFlag({host}: {readonly host?: unknown}): string | undefined {
 function rootInsertions({backup}: AutopilotSettings, root: string | undefined): Result<Insertion[], Failure> {
   if (storesFiles(backup)) {
     if (root === undefined || root === backup.root) return ok([])
-    return fail('conflict', '--root: the config file already has a destination for file backups', {
+    return fail('conflict', 'cannot use --root: the config file already says where to store file backups', {
       hint: 'Omit --root. To store backups in a second destination: homelab autopilot add copy',
     })
   }

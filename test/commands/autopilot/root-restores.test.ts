@@ -107,7 +107,7 @@ describe('restores of guests that need root', () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file))
     await run('autopilot backup run')
     const status = await run('autopilot status -o table', 10, brokenSsh.env)
-    expect(status).to.contain('cannot restore haos16.2 (usb0, usb1), tailscale (lxc.cgroup2')
+    expect(status).to.contain('cannot restore some settings of haos16.2 (usb0, usb1), tailscale (lxc.cgroup2')
     await run('autopilot status adguard', 0, brokenSsh.env)
     await run('autopilot status')
   })

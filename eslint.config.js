@@ -4,7 +4,7 @@ import parser from '@typescript-eslint/parser'
 import {defineConfig} from 'eslint/config'
 import boundaries from 'eslint-plugin-boundaries'
 
-import {houseRules} from './scripts/lint-rules.mjs'
+import {houseRules} from './scripts/lint/rules.mjs'
 
 const noEnum = {message: 'Use a union of string literals.', selector: 'TSEnumDeclaration'}
 const noDefault = {
@@ -189,7 +189,7 @@ export default defineConfig(
         {kind: 'type', name: 'type-import', selector: 'TSImportType > Literal'},
       ],
       'boundaries/files': [{category: 'source', pattern: 'src/**'}],
-      'import/resolver': {[fileURLToPath(new URL('scripts/lint-resolver.cjs', import.meta.url))]: {}},
+      'import/resolver': {[fileURLToPath(new URL('scripts/lint/resolver.cjs', import.meta.url))]: {}},
     },
     rules: {
       'house/file-names': [

@@ -59,7 +59,7 @@ const demos = {
   },
 }
 
-if (!fs.existsSync(manifest)) await run(process.execPath, [fileURLToPath(new URL('build.mjs', import.meta.url))])
+if (!fs.existsSync(manifest)) await run(process.execPath, [fileURLToPath(new URL('build/build.mjs', import.meta.url))])
 try {
   await demos[process.argv[2] ?? 'vm']()
 } catch (error) {

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import {createRequire} from 'node:module'
 import path from 'node:path'
 
-import {FILES, pagesOf, VARIABLES} from '../reference.mjs'
+import {FILES, pagesOf, VARIABLES} from '../build/reference.mjs'
 import {anchor, code, codeBlock, prose, table} from './markdown.mjs'
 
 const {exitCodeTable} = createRequire(import.meta.url)('../../src/domain/failure.ts')

@@ -47,7 +47,7 @@ if (recordings.length === 0) {
 
 const bin = path.join(ROOT, options.source ? 'bin/dev.mjs' : 'bin/run.js')
 if (!options.source && !existsSync(path.join(ROOT, 'oclif.manifest.json')))
-  spawnSync(process.execPath, [path.join(ROOT, 'scripts/build.mjs')], {stdio: 'inherit'})
+  spawnSync(process.execPath, [path.join(ROOT, 'scripts/build/build.mjs')], {stdio: 'inherit'})
 const folder = mkdtempSync(path.join(tmpdir(), 'homelab-conformance-'))
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HOMELAB_'))),

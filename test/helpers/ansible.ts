@@ -7,7 +7,7 @@ import {fileURLToPath} from 'node:url'
 import type {Simulator} from '../../src/simulator/start-simulator.js'
 
 const PLAYBOOK = fileURLToPath(new URL('../fixtures/ansible-guests.yaml', import.meta.url))
-/** Filled by scripts/test-programs.mjs. */
+/** Filled by scripts/test/install-programs.mjs. */
 const COLLECTIONS = fileURLToPath(new URL('../../node_modules/.cache/ansible', import.meta.url))
 
 /** The guests that `buildWithAnsible` creates. */

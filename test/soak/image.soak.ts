@@ -16,7 +16,7 @@ describeAsRoot('the container image', () => {
     execFileSync('debootstrap', ['--variant=minbase', 'trixie', base], {stdio: 'ignore'})
     execFileSync('tar', ['-cf', docker.at('debian.tar'), '-C', base, '--exclude=./proc/*', '--exclude=./sys/*', '.'])
     docker.run('docker', 'import', docker.at('debian.tar'), 'debian:13-slim')
-    execFileSync(process.execPath, ['scripts/standalone.mjs', 'amd64'], {cwd: ROOT})
+    execFileSync(process.execPath, ['scripts/release/standalone.mjs', 'amd64'], {cwd: ROOT})
     docker.run('docker', 'build', '--network', 'host', '--tag', 'homelab', ROOT)
   })
   after(() => docker.stop())

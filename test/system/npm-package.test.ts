@@ -31,7 +31,7 @@ describe('the npm package', () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-package-'))
     prefix = path.join(folder, 'prefix')
 
-    const packed = run(process.execPath, ['scripts/pack.mjs', folder], root)
+    const packed = run(process.execPath, ['scripts/release/pack.mjs', folder], root)
     expect(packed.status, packed.stderr).to.equal(0)
     const tarball = fs.readdirSync(folder).find((name) => name.endsWith('.tgz'))
     expect(tarball, packed.stdout).to.be.a('string')

@@ -27,7 +27,10 @@ describe('the standalone binary', () => {
     const built = path.join(ROOT, 'release/homelab')
     // Other tests may be using the file.
     if (process.env['STANDALONE'] === undefined)
-      execFileSync(process.execPath, ['scripts/standalone.mjs'], {cwd: ROOT, stdio: ['ignore', 'ignore', 'inherit']})
+      execFileSync(process.execPath, ['scripts/release/standalone.mjs'], {
+        cwd: ROOT,
+        stdio: ['ignore', 'ignore', 'inherit'],
+      })
     fs.copyFileSync(built, path.join(home, 'homelab'))
   })
   after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))

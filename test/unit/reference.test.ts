@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
-import {writeReference} from '../../scripts/reference.mjs'
+import {writeReference} from '../../scripts/build/reference.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8')) as object

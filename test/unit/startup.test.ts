@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import type {Metafile} from 'esbuild'
 import fs from 'node:fs'
 
-import {bundle} from '../../scripts/bundle.mjs'
-import {sbomOf, standaloneSbom} from '../../scripts/sbom.mjs'
+import {bundle} from '../../scripts/build/bundle.mjs'
+import {sbomOf, standaloneSbom} from '../../scripts/build/sbom.mjs'
 
 /** Modules that list commands do not need. Each must be left out of the bundle or loaded with `await import()`. */
 const TOO_HEAVY = [

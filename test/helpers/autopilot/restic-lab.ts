@@ -17,7 +17,7 @@ import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
 import {succeeded, type DataFault} from './destination-contract.js'
 
-/** Where `scripts/test-programs.mjs` installs conda-forge's restic. */
+/** Where `scripts/test/install-programs.mjs` installs conda-forge's restic. */
 const CURRENT_RESTIC = path.resolve('node_modules/.cache/restic/bin/restic')
 
 const resticOnPath = (): string => execFileSync('sh', ['-c', 'command -v restic'], {encoding: 'utf8'}).trim()

@@ -11,7 +11,7 @@ import {fileURLToPath} from 'node:url'
 export const USER = 'root'
 export const PASSWORD = 'c0rrect <horse> & "battery"'
 
-/** `scripts/test-programs.mjs` builds it. */
+/** `scripts/test/install-programs.mjs` builds it. */
 function program(): string {
   const hash = createHash('sha256').update(fs.readFileSync(new URL('main.go', import.meta.url)))
   const name = `esxi-simulator-${hash.digest('hex').slice(0, 12)}`

@@ -6,7 +6,7 @@ import {parse} from 'yaml'
 import * as z from 'zod/mini'
 import type {$ZodType} from 'zod/v4/core'
 
-import {generatedDocs} from '../../../scripts/docs.mjs'
+import {generatedDocs} from '../../../scripts/docs/docs.mjs'
 import {COMMAND_MS} from '../../../src/autopilot/sources/hooks.js'
 import {dashboard} from '../../../src/autopilot/dashboard/app.js'
 import type {Site} from '../../../src/autopilot/dashboard/site.js'

@@ -8,7 +8,7 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {chromium} from 'playwright-core'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const images = path.join(root, 'docs/images')
 const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-screenshots-'))
 const env = {HOME: home, LANG: 'C.UTF-8', PATH: `${home}:${process.env.PATH}`, SHELL: '/bin/sh', TERM: 'xterm-256color'}

@@ -3,8 +3,8 @@
  *
  * The work happens in a folder beside dist that replaces it at the end: a command that runs meanwhile finds the old tree or the new one, never half of each.
  *
- *     node scripts/build.mjs            what running needs (also `prepare`)
- *     node scripts/build.mjs --types    and the declarations of homelab/simulator (`npm pack` asks for them)
+ *     node scripts/build/build.mjs            what running needs (also `prepare`)
+ *     node scripts/build/build.mjs --types    and the declarations of homelab/simulator (`npm pack` asks for them)
  */
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -16,7 +16,7 @@ import {bundle} from './bundle.mjs'
 import {writeReference} from './reference.mjs'
 import {bundledPackages, sbomOf} from './sbom.mjs'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 /** Collects the licenses of all bundled packages, whose terms require distributing the notice. */
 function notices(metafile) {

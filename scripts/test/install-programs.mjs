@@ -4,7 +4,7 @@ import {createHash} from 'node:crypto'
 import {existsSync, readFileSync} from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
-import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
+import {HOST_ARCH, runtimeFor} from '../release/bun-runtime.mjs'
 
 /** Debian packages, by the program or file that shows they are installed. */
 const PACKAGES = {
@@ -67,7 +67,7 @@ if (left.length > 0) {
 }
 
 // The Proxmox modules are in Debian's `ansible`. Installing its 19,000 files takes 22 s; extracting one collection takes 3 s.
-const collections = fileURLToPath(new URL('../node_modules/.cache/ansible', import.meta.url))
+const collections = fileURLToPath(new URL('../../node_modules/.cache/ansible', import.meta.url))
 const COLLECTION = 'ansible_collections/community/general'
 if (!existsSync(`${collections}/${COLLECTION}`)) {
   const steps = [
@@ -83,7 +83,7 @@ if (!existsSync(`${collections}/${COLLECTION}`)) {
 }
 
 // Debian's restic is too old for `repair packs`. Without micromamba, the tests use only the restic on the PATH.
-const currentRestic = fileURLToPath(new URL('../node_modules/.cache/restic', import.meta.url))
+const currentRestic = fileURLToPath(new URL('../../node_modules/.cache/restic', import.meta.url))
 if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {
   const args = ['create', '--yes', '--quiet', '--prefix', currentRestic, '--channel', 'conda-forge', 'restic']
   if (spawnSync('micromamba', args, {stdio: ['ignore', 'ignore', 'inherit']}).status !== 0)
@@ -91,9 +91,9 @@ if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) 
 }
 
 // Debian has VMware's simulator only as a library. Compiling it takes 40 s, so the program is kept under the hash of its source.
-const esxiSource = fileURLToPath(new URL('../test/system/esxi/main.go', import.meta.url))
+const esxiSource = fileURLToPath(new URL('../../test/system/esxi/main.go', import.meta.url))
 const esxiHash = createHash('sha256').update(readFileSync(esxiSource)).digest('hex').slice(0, 12)
-const esxiSimulator = fileURLToPath(new URL(`../node_modules/.cache/esxi-simulator-${esxiHash}`, import.meta.url))
+const esxiSimulator = fileURLToPath(new URL(`../../node_modules/.cache/esxi-simulator-${esxiHash}`, import.meta.url))
 if (!existsSync(esxiSimulator)) {
   // The build needs no C compiler, and is faster without optimizations and debug information.
   const flags = `-gcflags='all=-N -l -dwarf=false' -ldflags='-s -w'`

@@ -9,9 +9,9 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {gzipSync} from 'node:zlib'
 
-import {standaloneSbom} from './sbom.mjs'
+import {standaloneSbom} from '../build/sbom.mjs'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const release = path.join(root, 'release')
 const {author, description, version} = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 const run = (program, ...args) =>
@@ -94,8 +94,8 @@ function notes() {
 }
 
 fs.rmSync(release, {force: true, recursive: true})
-run(process.execPath, 'scripts/build.mjs')
-run(process.execPath, 'scripts/standalone.mjs', ...PROCESSORS)
+run(process.execPath, 'scripts/build/build.mjs')
+run(process.execPath, 'scripts/release/standalone.mjs', ...PROCESSORS)
 fs.copyFileSync(path.join(root, 'dist/sbom.cdx.json'), sbomFile('npm'))
 for (const architecture of PROCESSORS) {
   const sbom = standaloneSbom(JSON.parse(fs.readFileSync(sbomFile('npm'), 'utf8')), architecture)
@@ -103,7 +103,7 @@ for (const architecture of PROCESSORS) {
   debianPackage(architecture)
 }
 
-run(process.execPath, 'scripts/pack.mjs', release)
+run(process.execPath, 'scripts/release/pack.mjs', release)
 const sums = fs
   .readdirSync(release)
   .sort()

@@ -2,7 +2,7 @@
  * Measures the planner: a node of 16 is emptied of its share of 300 guests, with room to spare and with hardly any. Seconds of processor time, as multiples of
  * `node -e 0`: what else the machine does counts less.
  *
- *     node scripts/bench-placement.mjs [--check]
+ *     node scripts/bench/placement.mjs [--check]
  *
  * `npm run bench` prints it, too. `--check` exits 1 when a target is missed.
  */
@@ -11,7 +11,7 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {build} from 'esbuild'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const GIB = 2 ** 30
 const NODES = 16
 const GUESTS = 300

@@ -36,7 +36,7 @@ export async function benchAgainst({commit, others, root, runs, timed}) {
   try {
     run('git', ['worktree', 'add', '--detach', worktree, commit], root)
     fs.symlinkSync(path.join(root, 'node_modules'), path.join(worktree, 'node_modules'), 'junction')
-    run(process.execPath, ['scripts/build.mjs'], worktree)
+    run('npm', ['run', 'build'], worktree)
     const list = (folder, name) => ({argv: [process.execPath, path.join(folder, 'bin/run.js'), ...VM_LIST], name})
     const cases = [list(worktree, commit), list(root, 'this build'), ...others].map((it) => ({
       ...it,

@@ -22,15 +22,15 @@ import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 import {parse, stringify} from 'yaml'
 
-import {benchAgainst} from './bench-against.mjs'
-import {benchPlacement} from './bench-placement.mjs'
-import {benchSimulator} from './bench-simulator.mjs'
-import {benchUpload} from './bench-upload.mjs'
-import {benchBackups, SCENARIO_NAMES} from './bench/backups.mjs'
-import {benchDiff, MAX_REQUESTS_PER_GUEST} from './bench/diff.mjs'
-import {certificate, recordingProxy, serve} from './bench/servers.mjs'
+import {benchAgainst} from './against.mjs'
+import {benchPlacement} from './placement.mjs'
+import {benchSimulator} from './simulator.mjs'
+import {benchUpload} from './upload.mjs'
+import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
+import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
+import {certificate, recordingProxy, serve} from './servers.mjs'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const homelab = path.join(root, 'bin/run.js')
 const standalone = path.join(root, 'release/homelab')
 const {positionals, values: options} = parseArgs({
@@ -289,7 +289,7 @@ async function diffRequests() {
 }
 
 async function benchClient() {
-  spawnSync(process.execPath, [path.join(root, 'scripts/standalone.mjs')], {stdio: 'inherit'})
+  spawnSync(process.execPath, [path.join(root, 'scripts/release/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
   const {version} = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
   console.log(

@@ -15,7 +15,7 @@ import {parseArgs} from 'node:util'
 
 import {faultsIn, typeChecker} from './faults.mjs'
 
-const ROOT = path.resolve(fileURLToPath(import.meta.url), '../..')
+const ROOT = path.resolve(fileURLToPath(import.meta.url), '../../..')
 /** A run counts as hung if it takes this much longer than without a mutation. */
 const HANG_MS = 120_000
 /** Omits the simulator, connection and build tests, which are slow and cover little other code. */
@@ -91,7 +91,7 @@ async function tryTests(copies) {
   const runs = TESTS.map(async (patterns, index) => {
     const copy = copies[index % copies.length]
     const report = path.join(copy, `reached-${index}`)
-    await mocha(copy, ['--require', './scripts/reached-files.mjs', ...patterns], {env: {REACHED_FILES: report}})
+    await mocha(copy, ['--require', './scripts/mutate/reached-files.mjs', ...patterns], {env: {REACHED_FILES: report}})
     const rows = readFileSync(report, 'utf8').trim().split('\n')
     return rows.map((row) => ({...JSON.parse(row), stage: index}))
   })

@@ -1,4 +1,4 @@
-/** Stubs for packages that dependencies import but never run (see scripts/bundle-diet.mjs). Calling a stub throws. */
+/** Stubs for packages that dependencies import but never run (see scripts/build/bundle-diet.mjs). Calling a stub throws. */
 const leftOut = (name) => () => {
   throw new Error(`${name} is not part of this build.`)
 }

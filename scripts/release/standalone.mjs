@@ -2,8 +2,8 @@
  * Builds the standalone binary, which needs no Node and no other files. Bun runs it, because its files start faster than those of Node: the code in them is compiled
  * already.
  *
- *     node scripts/standalone.mjs                `release/homelab`, for this processor
- *     node scripts/standalone.mjs amd64 arm64    `release/homelab-linux-amd64` and `-arm64`
+ *     node scripts/release/standalone.mjs                `release/homelab`, for this processor
+ *     node scripts/release/standalone.mjs amd64 arm64    `release/homelab-linux-amd64` and `-arm64`
  */
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -12,7 +12,7 @@ import {fileURLToPath} from 'node:url'
 
 import {HOST_ARCH, RUNTIMES, runtimeFor} from './bun-runtime.mjs'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 /** Where the program finds its own files. */
 const INSIDE = '/$bunfs/root'
 /** Optional modules that are imported inside try/catch. The runtime has SQLite built in. */

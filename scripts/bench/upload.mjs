@@ -2,7 +2,7 @@
  * Uploads a sparse file of 3 GiB to a simulated Proxmox VE, by turns with curl and with us: the time in multiples of curl's, and the most memory that
  * we ever had.
  *
- *     node scripts/bench-upload.mjs [--rounds N]      alone; `npm run bench` does it at its end
+ *     node scripts/bench/upload.mjs [--rounds N]      alone; `npm run bench` does it at its end
  */
 import {spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -12,7 +12,7 @@ import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 import {parse} from 'yaml'
 
-const homelab = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../bin/run.js')
+const homelab = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../bin/run.js')
 const BYTES = 3 * 2 ** 30
 /** Multiples of curl's time, and megabytes. */
 const TARGETS = {megabytes: 120, ratio: 1.5}

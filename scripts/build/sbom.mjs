@@ -5,7 +5,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {BUN, RUNTIMES} from './bun-runtime.mjs'
+import {BUN, RUNTIMES} from '../release/bun-runtime.mjs'
 
 const PACKAGE_FOLDER = /^((?:[^:]*\/)?node_modules\/(?:@[^/]+\/)?[^/]+)\//
 const readPackage = (folder) => JSON.parse(fs.readFileSync(path.join(folder, 'package.json'), 'utf8'))

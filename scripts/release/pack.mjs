@@ -4,7 +4,7 @@
  * When npm installs a tarball, it ignores `directories.man` and links only the pages that `man` lists. The build
  * generates the pages, so this script packs a copy whose package.json lists them all.
  *
- *     node scripts/pack.mjs DESTINATION
+ *     node scripts/release/pack.mjs DESTINATION
  */
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -12,9 +12,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const destination = path.resolve(process.argv[2] ?? '.')
-execFileSync(process.execPath, ['scripts/build.mjs', '--types'], {cwd: root, stdio: 'inherit'})
+execFileSync(process.execPath, ['scripts/build/build.mjs', '--types'], {cwd: root, stdio: 'inherit'})
 
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 const pages = fs.readdirSync(path.join(root, 'dist/man')).sort()

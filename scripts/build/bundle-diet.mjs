@@ -6,7 +6,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
-const file = (name) => path.join(path.dirname(fileURLToPath(import.meta.url)), name)
+const file = (name) => path.join(path.dirname(fileURLToPath(import.meta.url)), 'stubs', name)
 
 /** `importer` is the importing package. `instead` is a stub file, or 'lazy' to load the module on first use. */
 const rules = [

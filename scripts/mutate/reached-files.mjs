@@ -1,4 +1,4 @@
-/** Mocha hooks that write down which sources each test ran, for `scripts/mutate.mjs`. */
+/** Mocha hooks that write down which sources each test ran, for `scripts/mutate/mutate.mjs`. */
 import {appendFileSync} from 'node:fs'
 import {Session} from 'node:inspector'
 

@@ -10,7 +10,7 @@ import {commonJs} from './common-js.mjs'
 import {namedExports} from './named-exports.mjs'
 import {sharedChunks} from './shared-chunks.mjs'
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 /** Optional modules that oclif imports inside try/catch. */
 const optional = ['source-map-support', 'typescript']
@@ -119,7 +119,7 @@ export async function bundle(outdir, {write = true} = {}) {
   }
   const unmatched = diet.unmatched().map((rule) => `${rule.module} in ${rule.importer}`)
   if (unmatched.length > 0)
-    throw new Error(`Rules of scripts/bundle-diet.mjs match nothing any more: ${unmatched.join(', ')}.`)
+    throw new Error(`Rules of scripts/build/bundle-diet.mjs match nothing any more: ${unmatched.join(', ')}.`)
   assertBundle(metafile)
   return metafile
 }

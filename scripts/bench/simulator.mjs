@@ -1,7 +1,7 @@
 /**
  * Measures the simulator: how long a start takes, how many authenticated requests it answers over keep-alive connections, and what a large cluster costs.
  *
- *     node scripts/bench-simulator.mjs [--seconds N] [--check]
+ *     node scripts/bench/simulator.mjs [--seconds N] [--check]
  *
  * `npm run bench` prints it, too. The client runs in a process of its own. Requests are told per second of wall-clock time and per second the server's own processor
  * worked: the second does not depend on what else the machine does. `--check` exits 1 when a target is missed.
@@ -15,7 +15,7 @@ import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 
 const self = fileURLToPath(import.meta.url)
-const homelab = path.resolve(path.dirname(self), '../bin/run.js')
+const homelab = path.resolve(path.dirname(self), '../../bin/run.js')
 const PATHS = ['/version', '/nodes/pve1/status', '/cluster/resources']
 const CONNECTIONS = 8
 const GUESTS = 10_000

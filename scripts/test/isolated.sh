@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs a command in an empty network namespace, so that nothing can leave this machine.
 #
-#     scripts/isolated.sh npm run test:system
-#     scripts/isolated.sh --minimal npm test
+#     scripts/test/isolated.sh npm run test:system
+#     scripts/test/isolated.sh --minimal npm test
 #
 # --minimal imitates a fresh machine: the PATH has only Node and the programs of a base Debian system. It also fails if
 # any program tried to reach an address beyond loopback, including programs that test/network-guard cannot see.

@@ -2,7 +2,7 @@
 /**
  * Reduces Proxmox VE API descriptions to what this project checks requests with.
  *
- *   node scripts/distil-schema.mjs INPUT_FOLDER
+ *   node scripts/build/distil-schema.mjs INPUT_FOLDER
  *
  * INPUT_FOLDER holds `schema-<version>.json.gz` (path -> method -> description) for each version below and `formats.json` (format name -> the
  * properties of a property string, or "code" for a format that only a program can check). Only structure is kept; results are reduced to their
@@ -103,7 +103,7 @@ const ROOT = {'/': {GET: {parameters: {additionalProperties: 0}, permissions: {u
 
 const input = process.argv[2]
 if (input === undefined) {
-  console.error('usage: node scripts/distil-schema.mjs INPUT_FOLDER')
+  console.error('usage: node scripts/build/distil-schema.mjs INPUT_FOLDER')
   process.exit(2)
 }
 
@@ -152,7 +152,7 @@ function method(node, verb, path) {
 }
 
 function write(name, value) {
-  const target = new URL(`../src/schema/data/${name}.json.gz`, import.meta.url)
+  const target = new URL(`../../src/schema/data/${name}.json.gz`, import.meta.url)
   writeFileSync(target, gzipSync(JSON.stringify(value), {level: 9}))
 }
 

@@ -21,7 +21,7 @@ export const RUNTIMES = {
 }
 /** This machine's architecture, as Debian and Docker name it. */
 export const HOST_ARCH = process.arch === 'x64' ? 'amd64' : process.arch
-const cache = fileURLToPath(new URL('../node_modules/.cache/bun', import.meta.url))
+const cache = fileURLToPath(new URL('../../node_modules/.cache/bun', import.meta.url))
 
 /** Returns the path of Bun for a processor. It is downloaded once. */
 export function runtimeFor(processor) {

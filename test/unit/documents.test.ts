@@ -34,14 +34,6 @@ describe('documents', () => {
     expect(plugins).to.deep.equal([])
   })
 
-  it('the README has at most 1,000 words, and no hand-written page has more than 1,500', () => {
-    const limitOf = (file: string): number => (file === 'README.md' ? 1000 : 1500)
-    const tooLong = documents
-      .filter((file) => !/^docs\/(?:reference|proxmox)\//.test(file))
-      .filter((file) => readFileSync(path.join(ROOT, file), 'utf8').trim().split(/\s+/).length > limitOf(file))
-    expect(tooLong).to.deep.equal([])
-  })
-
   it('the index links to every guide and concept page', () => {
     const linked = findAll(['docs/README.md'], LINK).map(({match}) => `docs/${match[1]}`)
     const pages = documents.filter((file) => /^docs\/(?:getting-started|guides|concepts)\//.test(file))

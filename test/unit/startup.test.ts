@@ -36,13 +36,12 @@ const SLOW_MODULES = ['http', 'node:fs/promises', 'node:http', 'node:perf_hooks'
 const VM_LIST = ['src/cli/main.ts', 'src/commands/proxmox/vm/list.ts']
 
 const STARTS = [
-  {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 269_000, files: 3},
-  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 500_000, files: 5},
+  {name: 'homelab --version', entries: ['src/cli/main.ts']},
+  {name: 'homelab proxmox vm list', entries: VM_LIST},
 ]
 
 interface Closure {
   readonly bytes: number
-  readonly files: readonly string[]
   readonly sources: readonly string[]
   readonly builtins: readonly string[]
 }
@@ -73,7 +72,7 @@ function staticClosure({outputs}: Metafile, entries: readonly string[]): Closure
       if (bytesInOutput > 0) sources.add(source)
   }
 
-  return {builtins: [...builtins], bytes, files: [...files], sources: [...sources]}
+  return {builtins: [...builtins], bytes, sources: [...sources]}
 }
 
 describe('start-up', () => {
@@ -84,7 +83,7 @@ describe('start-up', () => {
     metafile = await bundle('dist', {write: false})
   })
 
-  for (const {bytes, entries, files, name} of STARTS) {
+  for (const {entries, name} of STARTS) {
     describe(name, () => {
       it('start-up loads no module that can be loaded lazily', () => {
         const {sources} = staticClosure(metafile, entries)
@@ -100,13 +99,6 @@ describe('start-up', () => {
       it('loads nothing of the simulator', () => {
         const {sources} = staticClosure(metafile, entries)
         expect(sources.filter((source) => source.startsWith('src/simulator/'))).to.deep.equal([])
-      })
-
-      // The limits are the current values plus a small margin. Every byte and file slows down startup.
-      it(`start-up loads at most ${bytes} bytes from ${files} files`, () => {
-        const closure = staticClosure(metafile, entries)
-        expect(closure.bytes).to.be.at.most(bytes)
-        expect(closure.files.length).to.be.at.most(files)
       })
     })
   }

@@ -33,10 +33,29 @@ jobs:
       - run: npm ci
       - run: npm test
 
-  full:
-    name: All tests
+  check:
+    name: npm run ${{ matrix.script }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [lint, 'test:integration', 'test:live']
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+          cache: npm
+      - run: npm ci
+      - run: npm run ${{ matrix.script }}
+
+  smoke:
+    name: npm run test:smoke
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
       image: node:20-bookworm
@@ -46,4 +65,5 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: npm ci
+      - run: npm run test:smoke

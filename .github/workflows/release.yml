@@ -11,8 +11,11 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  long:
+    uses: ./.github/workflows/nightly.yml
+
   release:
-    needs: ci
+    needs: [ci, long]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

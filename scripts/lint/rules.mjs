@@ -1,6 +1,6 @@
 /**
  * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, and
- * folder size. ARCHITECTURE.md gives the reasons. test/unit/architecture.test.ts violates each rule on purpose.
+ * folder size. ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 import fs from 'node:fs'
 import path from 'node:path'

@@ -10,25 +10,24 @@ import {execFileSync, spawn} from 'node:child_process'
 import {cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync} from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 
+import {filesOf, ROOT} from '../test/suites.mjs'
 import {faultsIn, typeChecker} from './faults.mjs'
 
-const ROOT = path.resolve(fileURLToPath(import.meta.url), '../../..')
 /** A run counts as hung if it takes this much longer than without a mutation. */
 const HANG_MS = 120_000
-/** Omits the simulator, connection and build tests, which are slow and cover little other code. */
+/** Two stages, quick tests first. Omits the simulator and connection tests, which cover little other code. */
 const TESTS = [
-  ['test/unit/{domain,services,cli,config,repositories}/**/*.test.ts', 'test/contract/**/*.test.ts'],
-  ['test/commands/**/*.test.ts'],
+  filesOf('quick').filter((file) => /^test\/(?:contract|unit\/(?!simulator|proxmox)\w+)\//.test(file)),
+  filesOf('integration').filter((file) => !file.startsWith('test/e2e/')),
 ]
 
 const {values: options} = parseArgs({
   options: {
     seed: {default: ['1'], multiple: true, type: 'string'},
     count: {default: '30', type: 'string'},
-    under: {default: ['src/services', 'src/domain', 'src/cli'], multiple: true, type: 'string'},
+    under: {default: ['src/services', 'src/domain', 'src/cli', 'src/autopilot'], multiple: true, type: 'string'},
     jobs: {default: '2', type: 'string'},
   },
 })

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command in an empty network namespace, so that nothing can leave this machine.
 #
-#     scripts/test/isolated.sh npm run test:system
+#     scripts/test/isolated.sh npm run test:long
 #     scripts/test/isolated.sh --minimal npm test
 #
 # --minimal imitates a fresh machine: the PATH has only Node and the programs of a base Debian system. It also fails if

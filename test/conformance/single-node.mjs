@@ -1,7 +1,7 @@
 /**
  * Replays the recordings of single Proxmox VE nodes against the simulator, and reports how many responses match.
  *
- *     npm run conformance -- [--only TEXT] [--show-mismatches N] [--source]
+ *     node test/conformance/single-node.mjs [--only TEXT] [--show-mismatches N] [--source]
  *
  * `--source` runs the simulator from its sources instead of dist.
  * Exit codes: 0 if every level reaches its target, 1 if a level misses it, 2 if the replay could not run.

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {drainTrial, explainTrial} from '../helpers/cluster-trials.js'
 
-// Seeds that once went wrong; `npm run soak` tries many more.
+// Seeds that once went wrong; `npm run test:long` tries many more.
 describe('guests of random clusters', () => {
   for (const seed of [5, 11]) {
     it(`placement explanations agree with an independent model (${seed})`, async () => {

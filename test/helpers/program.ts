@@ -4,7 +4,7 @@ import {fileURLToPath} from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-/** The standalone binary (`npm run test:standalone`). Like Node, it accepts the path of its embedded script. */
+/** The standalone binary (`npm run test:long -- standalone`). Like Node, it accepts the path of its embedded script. */
 const STANDALONE = process.env['STANDALONE']
 
 /** The executable that runs the program in a child process. */

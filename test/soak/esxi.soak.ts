@@ -11,7 +11,7 @@ import {allocatedBytes, EsxiLab, expectSameDisk} from '../system/esxi/lab.js'
 const MIB = 2 ** 20
 const GIB = 2 ** 30
 
-/** It needs the programs of `npm run test:system`, and a current build. `SOAK_DISK_GIB` chooses another size. */
+/** It needs the programs of `npm run test:long`, and a current build. `SOAK_DISK_GIB` chooses another size. */
 describeAsRoot('a large, sparse ESXi disk', () => {
   const lab = new EsxiLab()
   const sizeGib = Number(process.env['SOAK_DISK_GIB'] ?? 20)

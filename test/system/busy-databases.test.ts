@@ -13,7 +13,7 @@ import {describeAsRoot, TestDocker} from '../helpers/docker.js'
 import {runCommand} from '../helpers/run-command.js'
 
 /** `BACKUPS=10` runs the long version. */
-const BACKUPS = Number(process.env['BACKUPS'] ?? 1)
+const BACKUPS = Number(process.env['BACKUPS'] ?? 2)
 const ACCOUNTS = 10_000
 const BALANCE = 100
 

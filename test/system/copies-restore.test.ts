@@ -28,7 +28,7 @@ describe('copies', () => {
   })
 
   for (const backend of ['files', 'restic'])
-    it(`copies from ${backend} restore everything on a new machine`, async () => {
+    it(`copies from ${backend} restore everything on a new machine @smoke`, async () => {
       lab.prepareCloud()
       lab.configure([lab.usb, lab.cloud], {backend})
       const made = await lab.run('backup', 'run')

@@ -463,7 +463,7 @@ describe('copies', () => {
     expect([restored.exitCode, lab.difference(lab.at('restored'))]).to.deep.equal([0, ''])
   })
 
-  // `npm run soak` interrupts 250 copies at random moments.
+  // `npm run test:long` interrupts 250 copies at random moments.
   it('a killed copy resumes where it stopped', async () => {
     const random = {...dice(1), next: () => 0.6}
     const trial = {route: 'files to a folder', cuts: 0, kills: 1, mebibytes: 8, random} as const

@@ -116,7 +116,7 @@ describeAsRoot('restores of Docker services in place', () => {
     expect(field('web', 'index .Config.Labels "com.docker.compose.project"')).to.equal('store')
   })
 
-  it('a running project goes back to its data and image with its siblings, while the data of others stays', async () => {
+  it('a running project goes back to its data and image with its siblings, while the data of others stays @smoke', async () => {
     const folder = lab.at('cloud')
     const image = daemon.image('cloud')
     daemon.publish('cloud', {version: '1', runs: SLEEP})

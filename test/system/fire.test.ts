@@ -9,7 +9,7 @@ import {send} from '../helpers/resource-lab.js'
 import {differencesBetween, ODD_GUESTS} from '../helpers/whole-cluster.js'
 
 /** For a thorough run: `FIRE_KILLS=20 FIRE_SEED=$RANDOM`. */
-const KILLS = Number(process.env['FIRE_KILLS'] ?? 2)
+const KILLS = Number(process.env['FIRE_KILLS'] ?? 3)
 const SEED = Number(process.env['FIRE_SEED'] ?? 1)
 
 /** Every value that differs on the new node, and the text with which the report must name it. */
@@ -78,7 +78,7 @@ describeAsRoot('recovery after a fire', function () {
   })
   after(() => lab.stop())
 
-  it('a login and the kit bring the guests, the files, the database and the autopilot back on an empty node', async () => {
+  it('a login and the kit bring the guests, the files, the database and the autopilot back on an empty node @smoke', async () => {
     expect(old.orders.trim().split('\n')).to.have.length(1000)
     await expectRunningHomelab(recovered)
   })

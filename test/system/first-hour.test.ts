@@ -23,8 +23,8 @@ const DOWN = '\u001B[B'
 const PICTURE = Buffer.from('a picture of a beach')
 /** A container with packages that can be updated. */
 const SHOP = 200
-/** `SERVICES=200` runs the long version. */
-const MANY = Number(process.env['SERVICES'] ?? 60)
+/** `SERVICES=60` runs a short version. */
+const MANY = Number(process.env['SERVICES'] ?? 200)
 
 /** A cluster with `count` guests. The photos on this machine are one additional service. */
 function houseWith(count: number): Fixture {

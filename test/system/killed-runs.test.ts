@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {killedRuns} from '../helpers/killed-runs.js'
 
-// `npm run soak` does it 200 times.
+// `npm run test:long` does it 200 times.
 describe('killed backups and restores', () => {
   it('killed backups and restores complete on resume, and all services run again', async () => {
     expect(await killedRuns({rounds: 1, seed: 7})).to.deep.equal([])

@@ -11,8 +11,8 @@ const FOLDER = path.join(__dirname, '../../node_modules/.cache/quick-restic')
 /** Collecting garbage costs restic a third of its CPU time in a tiny repository. */
 const LAZY_GC = 'GOGC=off GOMEMLIMIT=256MiB'
 
-exports.putOnPath = () => {
-  if (process.env.PATH.startsWith(FOLDER)) return
+/** Writes the wrapper, and returns a PATH that finds it first. */
+exports.searchPath = () => {
   const restic = execSync('command -v restic', {encoding: 'utf8'}).trim()
   const script = `#!/bin/sh
 [ "$1" = init ] && '${process.execPath}' '${__filename}' 2>/dev/null && exit
@@ -20,7 +20,7 @@ ${LAZY_GC} exec '${restic}' "$@"
 `
   fs.mkdirSync(FOLDER, {recursive: true})
   fs.writeFileSync(path.join(FOLDER, 'restic'), script, {mode: 0o755})
-  process.env.PATH = `${FOLDER}:${process.env.PATH}`
+  return `${FOLDER}:${process.env.PATH}`
 }
 
 if (require.main === module) {

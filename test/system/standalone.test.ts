@@ -16,9 +16,8 @@ import {steady} from '../helpers/transcript.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-/** `npm run test:standalone` runs all tests that start the program with this file. */
-/** A deployment is killed at every fourth request and command. `STEP=1` tries all of them. */
-const STEP = Number(process.env['STEP'] ?? 4)
+/** A deployment is killed at every request and command. `STEP=4` tries only every fourth. */
+const STEP = Number(process.env['STEP'] ?? 1)
 
 describe('the standalone binary', () => {
   let home: string
@@ -35,7 +34,7 @@ describe('the standalone binary', () => {
   })
   after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
-  it('the standalone binary creates a VM and backs up a folder without Node.js or any other file', () => {
+  it('the standalone binary creates a VM and backs up a folder without Node.js or any other file @smoke', () => {
     fs.writeFileSync(path.join(home, 'bunfig.toml'), 'preload = ["./evil.js"]')
     fs.writeFileSync(path.join(home, '.env'), 'HOMELAB_CONTEXT=evil')
     const file = path.join(home, 'lab.yaml')

@@ -84,8 +84,11 @@ const WIZARDS: Readonly<
 /** Columns, and whether colors are on. The text of a screen depends only on the columns. */
 const TERMINALS = [
   [120, true],
+  [120, false],
+  [80, true],
   [80, false],
   [40, true],
+  [40, false],
 ] as const
 
 describe('interactive prompts', () => {

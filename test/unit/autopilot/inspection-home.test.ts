@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {InspectedService, seededRandom} from '../../helpers/inspected-service.js'
+import {scaled} from '../../helpers/scale.js'
 
 /** Builds the services of an ordinary home, in which nothing is lost. Each function makes the changes of one day. */
 function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService, (day: number) => void> {
@@ -145,7 +146,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
 }
 
 describe('inspection of an ordinary home', () => {
-  for (const seed of [1, 2, 3, 4, 5, 6]) {
+  for (const seed of scaled({small: [2, 3], full: [1, 2, 3, 4, 5, 6]})) {
     const nights = seed === 1 ? 365 : 60
     it(`an ordinary home has few notices, no problems and few baselines for ${nights} nights (seed ${seed})`, () => {
       const early: string[] = []

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {InspectedService, seededRandom} from '../../helpers/inspected-service.js'
+import {scaled} from '../../helpers/scale.js'
 
 const messages = (service: InspectedService) => service.open.map(({message}) => message)
 const kinds = (service: InspectedService) => service.open.map(({kind, severity}) => `${kind} ${severity}`)
@@ -241,7 +242,7 @@ for (const hasChecksums of [true, false]) {
     })
 
     for (const retention of [{last: 1}, {last: 3, daily: 14, weekly: 8, monthly: 6}]) {
-      for (const share of [0.9, 0.1, 0.05, 0.02]) {
+      for (const share of scaled({small: [0.05], full: [0.9, 0.1, 0.05, 0.02]})) {
         it(`files lost at ${share * 100} % a night are still held 60 nights later with keep_last ${retention.last}`, () => {
           for (const [index, [, attack]] of attacks.entries()) {
             const random = seededRandom(index + share * 100)

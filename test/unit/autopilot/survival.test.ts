@@ -27,8 +27,9 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {dice, type Dice} from '../../helpers/random-clusters.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
+import {scaled} from '../../helpers/scale.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 150)
+const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? scaled({small: 100, full: 1000}))
 
 const NODES = ['pve1', 'pve2', 'pve3']
 /** Storages, and what each is lost with. `local` is a different disk on each node. */

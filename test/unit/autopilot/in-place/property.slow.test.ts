@@ -9,6 +9,6 @@ describe('restores in place of random trees', () => {
       return lab
     }
 
-    await checkExactRestores(createLab, Number(process.env['RUNS'] ?? 4))
+    await checkExactRestores(createLab, Number(process.env['RUNS'] ?? 8))
   }).timeout(1_800_000)
 })

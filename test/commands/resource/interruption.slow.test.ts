@@ -33,8 +33,8 @@ const FILES = `
   rules: [{direction: in, action: ACCEPT, macro: SSH}, {direction: in, action: DROP}]
 `
 
-/** Every fourth write is tried, because the tests of each kind already try all of theirs. `STEP=1` tries every write. */
-const STEP = Number(process.env['STEP'] ?? 4)
+/** `STEP=4` tries only every fourth write. */
+const STEP = Number(process.env['STEP'] ?? 1)
 
 const GONE = {status: 400, reason: 'the client is gone', body: ''}
 

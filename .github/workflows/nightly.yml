@@ -1,0 +1,31 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '23 2 * * *'
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    name: Long tests (${{ matrix.part }})
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [slow, system, standalone, conformance, soak]
+    # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm ci
+      - run: npm run test:long -- ${{ matrix.part }}

@@ -1,0 +1,91 @@
+/**
+ * Runs test suites one after the other, and exits with 1 if any of them fails. CONTRIBUTING.md explains the suites.
+ *
+ *     node scripts/test/run.mjs SUITE... [MOCHA OPTIONS]
+ *     node scripts/test/run.mjs long [PART...] [MOCHA OPTIONS]
+ */
+import {spawnSync} from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+
+import quickRestic from '../../test/system/quick-restic.cjs'
+import {filesOf, ROOT} from './suites.mjs'
+
+const MOCHA = path.join(ROOT, 'node_modules/mocha/bin/mocha.js')
+const LONG = ['slow', 'system', 'standalone', 'conformance', 'soak']
+const SMOKE_TAG = '@smoke'
+/** Tests with real programs wait for half of their time: restic, for example, sleeps whenever it takes a lock. */
+const SYSTEM_JOBS = 6
+/** Tests wait for sockets and child processes, so one worker per core would leave cores idle. */
+const JOBS = Math.min(os.availableParallelism() + 2, 8)
+
+const words = process.argv.slice(2)
+const firstOption = words.findIndex((word) => word.startsWith('-'))
+const mochaOptions = firstOption === -1 ? [] : words.splice(firstOption)
+
+/** Runs Node, and returns whether it succeeded. */
+function node(args, {env = {}, isolated = false} = {}) {
+  const [program, ...rest] = [...(isolated ? ['scripts/test/isolated.sh'] : []), process.execPath, ...args]
+  return spawnSync(program, rest, {cwd: ROOT, env: {...process.env, ...env}, stdio: 'inherit'}).status === 0
+}
+
+function mocha(args, {env = {}, isolated = false, jobs = JOBS} = {}) {
+  const parallel = jobs > 1 ? ['--parallel', '--jobs', String(jobs)] : []
+  // No test on loopback needs these certificates, and parsing them triples the start-up time of every Node process.
+  const withoutCertificates = {NODE_EXTRA_CA_CERTS: undefined, ...env}
+  return node([MOCHA, '--fail-zero', ...parallel, ...args, ...mochaOptions], {env: withoutCertificates, isolated})
+}
+
+const installPrograms = () => node(['scripts/test/install-programs.mjs'])
+const containing = (text, files) =>
+  files.filter((file) => fs.readFileSync(path.join(ROOT, file), 'utf8').includes(text))
+
+function systemTests(args) {
+  return installPrograms() && mocha(args, {env: {PATH: quickRestic.searchPath()}, isolated: true, jobs: SYSTEM_JOBS})
+}
+
+const SUITES = {
+  quick: () => mocha(filesOf('quick')),
+  project: () => mocha(filesOf('project'), {jobs: 1}),
+  integration: () => mocha(filesOf('integration')),
+  smoke: () => systemTests(['--fgrep', SMOKE_TAG, ...containing(SMOKE_TAG, filesOf('system'))]),
+
+  // The usual configuration loads the network guard, which allows only loopback.
+  live() {
+    const options = ['--no-config', '--require=./test/load-sources.cjs', '--reporter=./test/reporter.cjs']
+    return node([MOCHA, ...options, ...filesOf('live'), ...mochaOptions])
+  },
+
+  slow() {
+    const scaled = containing('helpers/scale.js', [...filesOf('quick'), ...filesOf('integration')])
+    return mocha(['--timeout=30m', ...filesOf('slow'), ...scaled], {env: {FULL_SCALE: '1'}})
+  },
+  system: () => systemTests(['--timeout=30m', ...filesOf('system')]),
+  standalone() {
+    const files = ['test/journeys/readme.test.ts', 'test/e2e/{demo,tutorials}*.test.ts', 'test/system/serve.test.ts']
+    const env = {STANDALONE: path.join(ROOT, 'release/homelab')}
+    return installPrograms() && node(['scripts/release/standalone.mjs']) && mocha(files, {env, isolated: true})
+  },
+  conformance: () =>
+    node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
+  soak: () => installPrograms() && mocha(['--timeout=1h', ...filesOf('soak')], {isolated: true, jobs: 1}),
+}
+
+function chosenSuites() {
+  if (words[0] !== 'long') return words
+  return words.length > 1 ? words.slice(1) : LONG
+}
+
+const names = chosenSuites()
+if (names.length === 0 || names.some((name) => !Object.hasOwn(SUITES, name))) {
+  console.error(`Cannot run "${words.join(' ')}". The suites are: ${Object.keys(SUITES).join(', ')}.`)
+  process.exit(2)
+}
+
+if (!node(['scripts/build/build.mjs'])) process.exit(1)
+const failed = names.filter((name) => !SUITES[name]())
+if (failed.length > 0) {
+  console.error(`ERROR: these suites failed: ${failed.join(', ')}`)
+  process.exitCode = 1
+}

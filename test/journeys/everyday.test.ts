@@ -1,0 +1,80 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {runCommand, type RunningCommand, type RunOutcome} from '../helpers/run-command.js'
+
+async function succeeds(command: RunningCommand): Promise<RunOutcome> {
+  const outcome = await command
+  expect(outcome.exitCode, outcome.stdout + outcome.stderr).to.equal(0)
+  return outcome
+}
+
+describe('everyday work on a cluster', () => {
+  let cluster: TestCluster
+  const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))
+  const json = async (line: string) => (await run(`${line} --json`)).json()
+
+  beforeEach(async () => void (cluster = await startCluster()))
+  afterEach(() => cluster.stop())
+
+  it('vm create clones a template by name, with a free VMID on the node with the most free memory', async () => {
+    const created = await json('vm create web ubuntu-22.04 --start')
+    expect(created.source).to.include({name: 'ubuntu-22.04', vmid: 9000})
+    expect(created.task.outcome).to.equal('ok')
+    expect(await json('vm show web')).to.include({vmid: 104, node: 'pve2', status: 'running'})
+  })
+
+  it('lxc create starts a container, and refuses its name a second time', async () => {
+    await run('lxc create cache debian-12 --storage local-lvm --start')
+    expect(await json('lxc show cache')).to.include({type: 'lxc', status: 'running'})
+    expect((await cluster.run(['lxc', 'create', 'cache', 'debian-12'])).exitCode).to.equal(6)
+  })
+
+  it('a snapshot rollback undoes a change', async () => {
+    await run('snapshot create scratch clean')
+    await run('vm rename scratch broken')
+    await run('snapshot rollback broken clean --yes')
+    expect(await json('vm show 103')).to.include({name: 'scratch'})
+  })
+
+  it('task wait follows a backup, which then brings a deleted VM back', async () => {
+    const {stdout: upid} = await run('backup run scratch --storage nas --no-wait')
+    await run(`task wait ${upid.trim()}`)
+    await run('vm delete scratch --yes')
+    await run('backup restore 103@latest --vmid 103')
+    expect(await json('vm show scratch')).to.include({vmid: 103})
+  })
+
+  it('cluster status shows the quorum and a node that is offline', async () => {
+    await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
+    await cluster.simulator.advance(60)
+    const {stdout} = await cluster.run(['cluster', 'status'])
+    expect(stdout).to.match(/quor/i)
+    expect(stdout).to.match(/pve1 .*online/)
+    expect(stdout).to.match(/pve3 .*offline/)
+  })
+})
+
+describe('everyday work with a folder', () => {
+  let home: string
+  const at = (name: string): string => path.join(home, name)
+  const autopilot = (...argv: string[]) => succeeds(runCommand(['autopilot', ...argv], {configDir: home}))
+
+  before(() => void (home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-journey-'))))
+  after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
+
+  it('a deleted folder comes back from its backup', async () => {
+    fs.mkdirSync(at('photos/2026'), {recursive: true})
+    fs.writeFileSync(at('photos/2026/beach.jpg'), 'sand and sea')
+    const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos')]}]
+    fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({backup: {root: at('backups')}, services}))
+
+    await autopilot('backup', 'run')
+    expect((await autopilot('status', 'photos', '--json')).json().state).to.equal('ok')
+    fs.rmSync(at('photos'), {recursive: true})
+    await autopilot('backup', 'restore', 'photos', '--in-place', '--yes')
+    expect(fs.readFileSync(at('photos/2026/beach.jpg'), 'utf8')).to.equal('sand and sea')
+  })
+})

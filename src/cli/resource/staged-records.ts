@@ -7,7 +7,11 @@ import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
 
-const schema = z.object({planned: z.array(z.string()), states: z.record(z.string(), z.array(z.string()))})
+const schema = z.object({
+  planned: z.array(z.string()),
+  states: z.record(z.string(), z.array(z.string())),
+  reloadFailed: z.optional(z.boolean()),
+})
 
 /**
  * Keeps the records of staged network changes in the state folder, one file for each node and one for the SDN. Errors are

@@ -60,7 +60,11 @@ export class PendingService extends Service {
             return this.clock.now() - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
           },
         })
-        .andThen((task) => (task.outcome === 'failed' ? this.tasks.waitOk(upid, what, waitOptions) : okAsync(task)))
+        .andThen((task) =>
+          task.outcome === 'failed'
+            ? this.tasks.waitOk(upid, what, waitOptions).mapErr((cause) => withReloadHint(cause, node))
+            : okAsync(task),
+        )
         .andThen((task) =>
           pending === 'sdn' ? okAsync({task}) : this.answers(node, upid, waitOptions).map(() => ({task})),
         ),
@@ -94,6 +98,13 @@ export class PendingService extends Service {
     const deadline = this.clock.now() + UNRESPONSIVE_MS
     return new ResultAsync(until(poll, {clock: this.clock, deadline, late, pauseMs: 1000, signal: waitOptions.signal}))
   }
+}
+
+/** After a failed reload nothing is pending, so `network apply` and `sdn apply` would not reload again. */
+function withReloadHint(cause: Failure, node: string): Failure {
+  const path = node === '' ? '/cluster/sdn' : `/nodes/${node}/network`
+  const hint = `The new settings are saved, but may not be in effect. Fix the cause, then reload with "homelab proxmox api put ${path}"`
+  return {...cause, hint}
 }
 
 function unreachableAfterReload(node: string, upid: string): Failure {

@@ -229,6 +229,15 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     })
   }
 
+  it('apply reloads the network again until a failed reload succeeds', async () => {
+    await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'ifreload failed', times: 2})
+    expect((await write([bridge('vmbr5')]).apply()).exitCode).to.equal(7)
+    expect((await folder.diff()).stdout).to.contain('the last reload failed')
+    expect((await folder.apply()).exitCode).to.equal(7)
+    expect(await apply(bridge('vmbr5'))).to.deep.equal(['PUT /nodes/pve1/network'])
+    expect(await apply(bridge('vmbr5'))).to.deep.equal([])
+  })
+
   it('takes back what it has staged when a write fails', async () => {
     const before = await raw('/nodes/pve1/network', '/nodes/pve2/network')
     const {stderr} = await write([

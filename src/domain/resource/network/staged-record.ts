@@ -7,6 +7,8 @@ export interface StagedRecord {
   readonly planned: readonly string[]
   /** For each resource, the fingerprint from before the run, followed by those that the run's writes produce. */
   readonly states: Readonly<Record<string, readonly string[]>>
+  /** True if the last reload failed. The API then shows the new settings as applied, although they may not be in effect. */
+  readonly reloadFailed?: boolean | undefined
 }
 
 /** The records of one cluster, by node or SDN. A `Map` will do within one process. */
@@ -28,8 +30,9 @@ export function emptyRecord(now: Fingerprints): StagedRecord {
   return {planned: [], states: Object.fromEntries([...now].map(([key, fingerprint]) => [key, [fingerprint]]))}
 }
 
-export function withState({planned, states}: StagedRecord, key: string, fingerprint: string): StagedRecord {
-  return {planned, states: {...states, [key]: [...(states[key] ?? [ABSENT]), fingerprint]}}
+export function withState(record: StagedRecord, key: string, fingerprint: string): StagedRecord {
+  const {states} = record
+  return {...record, states: {...states, [key]: [...(states[key] ?? [ABSENT]), fingerprint]}}
 }
 
 /** True if every resource is in a state that the run either found or wrote. */

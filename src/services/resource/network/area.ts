@@ -85,7 +85,7 @@ export function ownershipOf(area: Area, {reader, staged}: PlanContext): ResultAs
   return area.staged(reader).andThen((items): ResultAsync<Ownership, Failure> => {
     const record = staged?.get(areaKey(area))
     if (items.length === 0) {
-      if (record !== undefined) staged?.set(areaKey(area), undefined)
+      if (record !== undefined && record.reloadFailed !== true) staged?.set(areaKey(area), undefined)
       return okAsync({owner: 'nobody', items})
     }
 
@@ -119,6 +119,7 @@ export function unfinishedIn(
   // While a plan is being applied, the record belongs to the current run.
   const record = context.changes.length === 0 ? context.staged?.get(areaKey(area)) : undefined
   if (record?.planned.includes(keyOf(desired)) !== true) return okAsync(undefined)
+  if (record.reloadFailed === true) return okAsync('the last reload failed, so the settings may not be in effect')
   return ownershipOf(area, context).map(({items, owner}) => {
     // If someone else has staged changes since, the resource is still unfinished, and its change is refused.
     const isStaged = owner === 'us' || items.some(({resources}) => resources.includes(keyOf(desired)))

@@ -85,11 +85,12 @@ function begin(area: Area, changes: readonly Change[], context: WriteContext): R
     const staging = {area, changes, record: undefined, written: new Map()}
     const {items, owner} = yield* claimOn(area, context)
     if (owner === 'others') return context.undoOf === undefined ? err(stagedByOthers(area, items)) : ok(staging)
-    const earlier = owner === 'us' ? context.staged?.get(areaKey(area)) : undefined
+    const stored = context.staged?.get(areaKey(area))
+    const earlier = owner === 'us' ? stored : undefined
     let record = earlier ?? emptyRecord(yield* fingerprintsOf(area, context.reader))
     for (const other of area.rewritten?.(yield* area.resources(context.reader)) ?? [])
       record = withState(record, keyOf(other), yield* fingerprintOf(area, other, other.settings, context.reader))
-    return ok({...staging, record: {...record, planned: changes.map(keyOf)}})
+    return ok({...staging, record: {...record, planned: changes.map(keyOf), reloadFailed: stored?.reloadFailed}})
   })
 }
 
@@ -134,7 +135,7 @@ function finish({area, record}: Staging, context: WriteContext): ResultAsync<voi
   return safeTry(async function* () {
     const reader = context.reader.fresh()
     const items = yield* area.staged(reader)
-    if (items.length === 0) {
+    if (items.length === 0 && record?.reloadFailed !== true) {
       // The writes restored the active configuration. Discard the staged file, which the node would show as changed
       // because it was reformatted.
       if (area.node !== '') yield* reader.pve.repository(PendingRepository).revert(area.node)
@@ -145,12 +146,21 @@ function finish({area, record}: Staging, context: WriteContext): ResultAsync<voi
         if (foreign.length > 0) return err(stagedByOthers(other, foreign))
       }
 
-      yield* await reload(area, context)
+      const reloaded = await reload(area, context)
+      if (reloaded.isErr() && reloaded.error.kind === 'task-failed') await recordFailedReload(area, record, context)
+      yield* reloaded
     }
 
     context.staged?.set(areaKey(area), undefined)
     return ok(undefined)
   })
+}
+
+/** Makes the next run reload again. Proxmox VE activates the staged file before it reloads, so nothing stays staged. */
+async function recordFailedReload(area: Area, record: StagedRecord, {reader, staged}: WriteContext): Promise<void> {
+  // Start from the current state, so that changes that someone stages later do not count as ours.
+  const {states} = await fingerprintsOf(area, reader.fresh()).map(emptyRecord).unwrapOr(record)
+  staged?.set(areaKey(area), {planned: record.planned, states, reloadFailed: true})
 }
 
 async function reload({node, pending}: Area, {reader: {pve}, undoOf, wait}: WriteContext) {

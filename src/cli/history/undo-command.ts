@@ -1,3 +1,4 @@
+import {EXIT_CODES} from '../../domain/failure.js'
 import {latestUndoable, type HistoryRecord} from '../../domain/history/record.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
@@ -36,15 +37,20 @@ export abstract class UndoCommand extends ResourceCommand {
     const result = await this.applyPlan(plan, flags, 'Make')
     if (flags['dry-run'] === true) return result
     const applied = result as Applied
-    if (applied.ok) await this.markUndone(record)
     // A deletion is irreversible itself, but it reverts the creation completely.
     const kept = plan.preview.resources.filter(({action}) => action !== 'delete')
     const notUndone = kept.flatMap(({irreversible = [], title}) => irreversible.map((part) => `${title}: ${part}`))
     const isImpossible = !plan.changes && applied.ok && notUndone.length > 0
+    // A failed undo stays the latest change. Otherwise a retry would revert an earlier, unrelated change.
+    if (isImpossible) this.endWith(EXIT_CODES.refused)
+    else if (applied.ok) await this.markUndone(record)
     const text = isImpossible
-      ? 'nothing could be undone'
+      ? 'nothing could be undone. To undo an earlier change, pass its ID from: homelab proxmox history'
       : appliedText(applied) + (notUndone.length === 0 ? '' : '; some parts could not be undone')
-    return this.present({undoOf: record.id, ...applied, notUndone}, planView(text, applied.applied))
+    return this.present(
+      {undoOf: record.id, ...applied, ok: applied.ok && !isImpossible, notUndone},
+      planView(text, applied.applied),
+    )
   }
 
   /** Marks a record as undone. Reverting an undo removes the mark from the original record. */

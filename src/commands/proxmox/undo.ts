@@ -9,7 +9,7 @@ export default class Undo extends UndoCommand {
   static override summary = 'Revert a configuration change made from this machine.'
   static override description = [
     'The command shows its plan, asks for confirmation, and restores the settings that a command in `homelab proxmox history` changed. Without an ID, it reverts the latest change, and each further run goes one step back. To redo a change, undo its undo.',
-    'If someone has changed one of the same settings since, nothing is reverted and the exit code is 6. The plan names what cannot be undone, such as grown disks, deleted guests and replaced secrets. To restore the data of a guest, use `homelab proxmox snapshot rollback` or `homelab proxmox backup restore`.',
+    'If someone has changed one of the same settings since, nothing is reverted and the exit code is 6. The plan names what cannot be undone, such as grown disks, deleted guests and replaced secrets. If nothing can be undone, the exit code is 8. To restore the data of a guest, use `homelab proxmox snapshot rollback` or `homelab proxmox backup restore`.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

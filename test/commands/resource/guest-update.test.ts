@@ -83,9 +83,9 @@ describe('apply for existing guests', () => {
     return (await describeAs(...documents).diff('--json')).json().resources
   }
 
-  async function undo(): Promise<string> {
+  async function undo(expectedCode = 0): Promise<string> {
     const {exitCode, stderr, stdout} = await folder.run(['undo', '--yes'])
-    expect(exitCode, stdout + stderr).to.equal(0)
+    expect(exitCode, stdout + stderr).to.equal(expectedCode)
     return stdout + stderr
   }
 
@@ -145,6 +145,15 @@ describe('apply for existing guests', () => {
     expect(await config('/nodes/pve1/qemu/102')).to.include({tags: 'storage;NAS'})
   })
 
+  it('apply says that a token cannot add a removed bind mount again, and undo reverts the rest', async () => {
+    const before = await config(FILES)
+    const key = Object.keys(before).find((name) => name.startsWith('mp') && String(before[name]).startsWith('/'))!
+    const {applied} = await apply({kind: 'lxc', name: 'files', cores: 3, mounts: {[key]: null}})
+    expect(applied[0]?.irreversible).to.deep.equal([`${key}: only root@pam with a password may change this`])
+    expect(await undo()).to.contain('pct set 203')
+    expect((await config(FILES))['cores']).to.equal(before['cores'])
+  })
+
   it('grows the disks of a container, and undo reverts only their options', async () => {
     const {applied} = await apply({
       kind: 'lxc',
@@ -166,7 +175,7 @@ describe('apply for existing guests', () => {
     const moved = await config(STOPPED)
     expect(moved).to.include({unused0: 'local-lvm:vm-105-disk-1'})
     expect(moved['virtio0']).to.match(/^nas:105\/vm-105-disk-0.qcow2,cache=unsafe,discard=on,size=64G$/)
-    expect(await undo()).to.contain('disk move 105 virtio0 local-lvm')
+    expect(await undo(8)).to.contain('disk move 105 virtio0 local-lvm')
     expect(await config(STOPPED)).to.deep.equal(moved)
   })
 

@@ -107,7 +107,7 @@ describe('history and undo', () => {
     await elsewhere('vm clone ubuntu-22.04 scratch --vmid 103')
     for (const id of [1, 2]) {
       const undo = async () =>
-        expect((await run(`undo ${id} --yes --force`)).stderr).to.contain('belongs to another VM')
+        expect((await run(`undo ${id} --yes --force`, 8)).stderr).to.contain('belongs to another VM')
       expect(await writesDuring(cluster, undo)).to.eql([])
     }
   })
@@ -117,7 +117,9 @@ describe('history and undo', () => {
     await run('backup run scratch --storage nas')
     for (const line of ['snapshot rollback scratch before --yes', 'backup restore scratch@latest --in-place --yes']) {
       await run(line)
-      expect((await run('undo --yes --json')).json().notUndone.join()).to.contain('contents of its disks were replaced')
+      expect((await run('undo --yes --json', 8)).json().notUndone.join()).to.contain(
+        'contents of its disks were replaced',
+      )
     }
   })
 
@@ -146,6 +148,13 @@ describe('history and undo', () => {
     await run('vm set db --cores 7')
     await elsewhere('vm rename db other')
     expect((await run('undo --yes', 6)).stderr).to.contain('is now vm other (100)')
+  })
+
+  it('undo fails if nothing can be undone, and a retry does not revert an earlier change', async () => {
+    await run('vm set db --cores 7')
+    await run('vm disk resize db scsi0 +1GiB')
+    expect((await run('undo --yes', 8)).stdout).to.contain('nothing could be undone')
+    expect((await run('undo --yes --json', 8)).json()).to.include({ok: false, undoOf: 2})
   })
 
   it('undo names a secret that it cannot restore, and the history does not contain it', async () => {

@@ -72,8 +72,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         expect((await identities(cluster)).addresses, story).to.include.members(kept.addresses)
 
         const undo = await folder.run(['undo', '--yes', '--json'])
-        expect(undo.exitCode, story + undo.stderr + undo.stdout).to.equal(0)
-        const {notUndone} = undo.json()
+        const {changed, notUndone} = undo.json()
+        const isImpossible = changed === false && notUndone.length > 0
+        expect(undo.exitCode, story + undo.stderr + undo.stdout).to.equal(isImpossible ? 8 : 0)
         // Proxmox VE remembers for good that a built-in notification entry was changed once.
         const left = differencesBetween(before, await rawCluster(cluster)).filter(
           (line) => !line.includes('modified-builtin'),

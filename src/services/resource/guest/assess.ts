@@ -32,6 +32,13 @@ import {configKeys, valueToSend} from './update.js'
 /** Storages whose volumes can only be raw. */
 const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/
 
+interface RuleContext {
+  readonly reader: ClusterReader
+  /** True for root@pam with a password. */
+  readonly isRoot: boolean
+  readonly isUndo: boolean
+}
+
 /**
  * Checks the update of an existing guest, with GET requests only. Impossible changes are returned as refusals. Fails
  * like `requireGuest`, or if an API request fails.
@@ -59,19 +66,16 @@ export function assessAgainst(
       return ok({refusals: [{failure: failure('locked', `is locked (${textOf(config['lock'])})`, {hint})}]})
     }
 
-    const disks = change.keys
-      .filter((key) => isSlot(guest.type, key))
-      .map((key) => diskChange(key, state.settings, change.settings))
+    const disks = diskChanges(change, state)
+    const isUndo = context.undoOf !== undefined
+    const rules = {reader, isUndo, isRoot: await reader.once(isRootTicket)}
     const found: Refusal[] = [
-      ...disks.flatMap((disk) => diskRefusal(disk, state, context.undoOf !== undefined) ?? []),
-      ...impossible(change, state),
-      ...invalid(change, state, reader),
-      ...((await reader.once(isRootTicket)) ? [] : rootOnly(change, state)),
+      ...settingRefusals(change, state, rules),
       ...(await Promise.all(disks.map((disk) => storageRefusals(disk, state, context)))).flat(),
       ...(await referenceRefusals(change, state, context)),
     ]
-    // Report only the first refusal for each key.
-    const refusals = found.filter(({key}, index) => found.findIndex((other) => other.key === key) === index)
+    const refusals = firstPerKey(found)
+    const accepted = change.keys.filter((key) => !refusals.some((refusal) => refusal.key === key))
     const {guests} = yield* reader.once(guestIndex)
     const name = change.keys.includes(nameKey(guest.type)) ? textOf(change.settings[nameKey(guest.type)]) : ''
     return ok({
@@ -86,13 +90,41 @@ export function assessAgainst(
             )),
         ...sideEffects(change, state),
       ],
-      irreversible: [
-        ...disks.flatMap(({growTo, key}) => (growTo === undefined ? [] : `${key} cannot shrink again`)),
-        ...disks.flatMap(({isMove, key}) => (isMove ? `${key} is not moved back` : [])),
-        ...(change.keys.includes('template') ? ['the guest stays a template'] : []),
-      ],
+      irreversible: isUndo ? [] : irreversibleParts({...change, keys: accepted}, state, rules),
     })
   })
+}
+
+function diskChanges({keys, settings}: Change, state: GuestState): DiskChange[] {
+  return keys.filter((key) => isSlot(state.guest.type, key)).map((key) => diskChange(key, state.settings, settings))
+}
+
+function firstPerKey(refusals: readonly Refusal[]): Refusal[] {
+  return refusals.filter(({key}, index) => refusals.findIndex((other) => other.key === key) === index)
+}
+
+/** The checks that send no request, and therefore also work for a future state of the guest. */
+function settingRefusals(change: Change, state: GuestState, {isRoot, isUndo, reader}: RuleContext): Refusal[] {
+  return [
+    ...diskChanges(change, state).flatMap((disk) => diskRefusal(disk, state, isUndo) ?? []),
+    ...impossible(change, state),
+    ...invalid(change, state, reader),
+    ...(isRoot ? [] : rootOnly(change, state)),
+  ]
+}
+
+/** Assesses the inverse change, and describes the parts that `undo` would refuse with the same login. */
+function irreversibleParts(change: Change, state: GuestState, rules: RuleContext): string[] {
+  // The volume of a moved disk has no name yet, so its inverse cannot be assessed.
+  const moved = diskChanges(change, state).flatMap(({isMove, key}) => (isMove ? key : []))
+  const inverse = {...change, keys: change.keys.filter((key) => !moved.includes(key)), settings: state.settings}
+  // Model the change as pending, so that detached volumes still belong to the guest.
+  const after = {...state, settings: change.settings, running: state.settings}
+  const refusals = firstPerKey(settingRefusals(inverse, after, {...rules, isUndo: true}))
+  return [
+    ...refusals.map(({failure: {message}, key}) => `${key}: ${message}`),
+    ...moved.map((key) => `${key} is not moved back`),
+  ]
 }
 
 /** True for root@pam with a password. Not even the tokens of root@pam may change the settings that are reserved for it. */
@@ -146,7 +178,13 @@ function rootOnly({keys, settings}: Change, state: GuestState): Refusal[] {
     .map((key) => {
       const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
       const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
-      return {key, failure: failure('permission', 'only root@pam with a password may change this', {hint})}
+      return {
+        key,
+        failure: failure('permission', 'only root@pam with a password may change this', {
+          hint,
+          details: {reason: 'root-only'},
+        }),
+      }
     })
 }
 

@@ -1,6 +1,6 @@
 import {failure, type Failure} from '../failure.js'
 import {topicOf, guestLabel, type Guest} from '../guest.js'
-import {disksOf, type DiskLine} from './disks.js'
+import {disksOf, storageOf, type DiskLine} from './disks.js'
 
 /** A volume that is deleted with its guest. */
 export interface DeletedVolume {
@@ -43,7 +43,9 @@ export function volumesToDelete(
 /** The VMID in the name of a volume: `local-lvm:vm-100-disk-0`, `nas:9000/base-9000-disk-0.qcow2/101/vm-101-disk-0.qcow2`. */
 export function ownerOf(volume: string): number | undefined {
   const file = volume.slice(volume.lastIndexOf('/') + 1)
-  const owner = /(?:^|:)(?:base|basevol|subvol|vm)-(\d+)-/.exec(file)?.[1]
+  // On a file storage, the directory names the owner, and the file can have any name.
+  const directory = /[/:](\d+)\/[^/]+\.(?:qcow2|raw|vmdk)$/.exec(storageOf(volume) === undefined ? '' : volume)?.[1]
+  const owner = directory ?? /(?:^|:)(?:base|basevol|subvol|vm)-(\d+)-/.exec(file)?.[1]
   return owner === undefined ? undefined : Number(owner)
 }
 

@@ -1,5 +1,6 @@
-import {vmCreationTime} from '../../domain/backup/coverage.js'
+import {excludedDisks, vmCreationTime} from '../../domain/backup/coverage.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
+import {volumesToDelete, type DeletedVolume} from '../../domain/device/deletion.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
@@ -72,6 +73,18 @@ export function refusalInPlace(
   }
 
   return undefined
+}
+
+/** The volumes that a restore in place deletes: all of a container, and those of a VM whose slot is in the backup. */
+export function replacedVolumes(
+  target: Guest,
+  config: Readonly<Record<string, unknown>>,
+  {values}: SavedConfig,
+): DeletedVolume[] {
+  const volumes = volumesToDelete(target, config)
+  if (target.type === 'lxc') return volumes
+  const excluded = new Set(excludedDisks(target.type, values).map(({key}) => key))
+  return volumes.filter(({key = ''}) => values[key] !== undefined && !excluded.has(key))
 }
 
 /** Volumes of a container that are not backed up. A restore in place deletes them, too. */

@@ -16,11 +16,12 @@ import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService} from './find.js'
 import {NewGuestService} from '../create/submit.js'
 import {ReachCheck} from '../placement/reach.js'
-import {refusalInPlace} from './in-place.js'
+import {refusalInPlace, replacedVolumes} from './in-place.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {Service} from '../service.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
@@ -29,6 +30,7 @@ export class RestorePreparation extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
   private readonly creations = this.pve.service(NewGuestService)
   private readonly inventory = this.pve.service(BackupInventoryService)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly reach = this.pve.service(ReachCheck)
 
   prepare(request: RestoreRequest): ResultAsync<PreparedRestore, Failure> {
@@ -155,13 +157,16 @@ export class RestorePreparation extends Service {
     const running = status.value !== 'stopped'
     const refusal = refusalInPlace(target, read.value, saved, running, base)
     if (refusal !== undefined) return err(refusal)
+    const replaced = replacedVolumes(target, read.value, saved)
+    const exclusive = await this.volumeUse.requireExclusive(target, replaced, `overwrite ${guestLabel(target)}`)
+    if (exclusive.isErr()) return err(exclusive.error)
     const lack = await this.reach.unmetRequirement(node, plan.reach)
     return ok({
       ...base,
       node,
       target,
       running,
-      warnings: [...plan.warnings, ...(lack === undefined ? [] : [`${node}: ${lack}`])],
+      warnings: [...plan.warnings, ...exclusive.value, ...(lack === undefined ? [] : [`${node}: ${lack}`])],
     })
   }
 }

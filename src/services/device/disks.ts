@@ -25,6 +25,7 @@ import {
 } from './change.js'
 import {StorageCheck} from '../storage/check.js'
 import {Service} from '../service.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 
 export interface DiskMove {
@@ -39,6 +40,7 @@ export interface DiskMove {
 export class DiskService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
   private readonly guards = this.pve.service(DiskGuards)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /**
@@ -132,12 +134,18 @@ export class DiskService extends Service {
                 overcommit,
               }),
             )
-            .map((state) => {
+            .andThen((state) =>
+              this.volumeUse
+                .requireExclusive(guest, deleteSource ? [disk] : [], what)
+                .map((warnings) => ({state, warnings})),
+            )
+            .map(({state, warnings}) => {
               const requested =
                 format ?? (type === 'qemu' && disk.kind !== 'tpm' ? defaultDiskFormat(state.type) : undefined)
               const options = {storage, deleteSource, ...defined({format: requested, digest: settings.digest})}
               return {
                 ...planned,
+                warnings,
                 commands: [
                   guestCommand(type, type === 'qemu' ? 'disk move' : 'move-volume', [guest.vmid, key, storage], {
                     ...(deleteSource && {delete: 1}),

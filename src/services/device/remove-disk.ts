@@ -1,4 +1,5 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {ownerOf} from '../../domain/device/deletion.js'
 import {checkKind, NOT_DETACHED, NOT_REASSIGNED} from '../../domain/device/disk-rules.js'
 import {
   bootDisk,
@@ -25,11 +26,13 @@ import {
 import {StorageCheck} from '../storage/check.js'
 import {DiskGuards} from './disks.js'
 import {Service} from '../service.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 
 /** Detaches disks, deletes them, and reassigns them to other guests. */
 export class DiskReleaseService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
   private readonly guards = this.pve.service(DiskGuards)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /** Detaches a disk. Its volume is kept as `unusedN`. */
@@ -67,13 +70,16 @@ export class DiskReleaseService extends Service {
           // container is stopped.
           const twice = type === 'lxc' && !disk.unused && disk.kind !== 'bind'
           const values = {delete: key, ...(type === 'qemu' && {force: true})}
+          // Proxmox VE only detaches a volume that belongs to another guest.
+          const deleted = ownerOf(disk.volume) === guest.vmid ? [disk] : []
           return (twice ? this.guards.stopped(guest, what) : okAsync<void, Failure>(undefined))
             .andThen(() => this.guards.notInSnapshots(guest, disk, what))
-            .map((): PlannedChange => ({
+            .andThen(() => this.volumeUse.requireExclusive(guest, deleted, what))
+            .map((warnings): PlannedChange => ({
               action: 'remove',
               key,
               facts: {disk, volume: disk.volume},
-              warnings: bootWarning(target, key),
+              warnings: [...bootWarning(target, key), ...warnings],
               set: values,
               commands: twice ? [setCommand(guest, {delete: 'unusedN'})] : [],
               finish: (now: DeviceTarget) =>
@@ -104,15 +110,17 @@ export class DiskReleaseService extends Service {
               .asyncAndThen((place) =>
                 (disk.unused ? okAsync<void, Failure>(undefined) : this.guards.stopped(guest, what))
                   .andThen(() => this.guards.notInSnapshots(guest, disk, what))
-                  .map(() => place),
+                  .andThen(() => this.volumeUse.requireExclusive(guest, [disk], what))
+                  .map((warnings) => ({place, warnings})),
               )
-              .map((place): PlannedChange => {
+              .map(({place, warnings}): PlannedChange => {
                 const {name, vmid} = receiver.guest
                 const to = {vmid, ...defined({name}), key: place}
                 return {
                   action: 'reassign',
                   key,
                   facts: {disk, volume: disk.volume, to},
+                  warnings,
                   commands: [
                     guestCommand(type, type === 'qemu' ? 'disk reassign' : 'move-volume', [guest.vmid, key], {
                       'target-vmid': vmid,

@@ -1,10 +1,8 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import type {GuestSettings} from '../../domain/guest-config/pending.js'
-import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {guestLabel} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {parsePropertyString} from '../../domain/text/property-string.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {defined} from '../../domain/defined.js'
 import {
@@ -15,7 +13,6 @@ import {
   type FileContent,
   type VolumeFile,
 } from '../../domain/file/file.js'
-import {ConfigRepository} from '../../repositories/guest/config.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {VolumeFileRepository} from '../../repositories/storage/files.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -31,24 +28,12 @@ import {
 import {NodeLimit} from '../operation/node-limit.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
-import {followingMigration} from '../lookup/follow-guest.js'
+import {VolumeUseService, type VolumeUse, type VolumeUser} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
-
-/** A guest with a file in a drive, now or after its next start. */
-export interface FileUser extends GuestOnNode {
-  /** The drive's key, e.g. `ide2`. */
-  readonly key: string
-}
-
-export interface FileUse {
-  readonly users: readonly FileUser[]
-  /** Guests whose configuration could not be read. */
-  readonly unknown: readonly {readonly guest: Guest; readonly failure: Failure}[]
-}
 
 export interface FileList {
   readonly files: readonly VolumeFile[]
@@ -63,7 +48,7 @@ export interface ShownFile extends VolumeFile {
   readonly path?: string
   /** Size of a disk that is created from it. */
   readonly virtualSizeBytes?: number
-  readonly usedBy: readonly FileUser[]
+  readonly usedBy: readonly VolumeUser[]
 }
 
 /** A file to delete, as `--dry-run` prints it. */
@@ -77,7 +62,7 @@ export interface DeletedFile extends FilePreview, TaskResult {
 export class VolumeFileService extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly files = this.pve.repository(VolumeFileRepository)
-  private readonly devices = this.pve.repository(ConfigRepository)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly tasks = this.pve.service(TaskService)
   private readonly limit = new NodeLimit()
 
@@ -133,28 +118,12 @@ export class VolumeFileService extends Service {
   }
 
   /** Finds the VMs that have the file in a drive. Containers do not need their template after creation. */
-  async use(content: FileContent, file: VolumeFile): Promise<Result<FileUse, Failure>> {
+  async use(content: FileContent, file: VolumeFile): Promise<Result<VolumeUse, Failure>> {
     if (content === 'vztmpl') return ok({users: [], unknown: []})
-    const {cluster, devices, limit} = this
-    const resources = await cluster.resources('vm')
+    const resources = await this.cluster.resources('vm')
     if (resources.isErr()) return err(resources.error)
     const near = resources.value.guests.filter(({node, type}) => type === 'qemu' && file.nodes.includes(node))
-    const looked = await fanOut(
-      near,
-      (guest) => guestLabel(guest),
-      (guest) =>
-        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => devices.settings(there))),
-      {parallel: PARALLEL},
-    )
-    const users: FileUser[] = []
-    const unknown: {guest: Guest; failure: Failure}[] = []
-    for (const [index, result] of looked.entries()) {
-      const guest = near[index] as Guest
-      if (result.ok) users.push(...usersIn(guest, result.value, file.volume))
-      else if (result.error.kind !== 'not-found') unknown.push({guest, failure: result.error})
-    }
-
-    return ok({users, unknown})
+    return ok(await this.volumeUse.find(near, () => [file.volume]))
   }
 
   /** Plans the deletion of a file; refuses one that a guest uses, unless `force`. */
@@ -262,18 +231,7 @@ export function fileFrom(
   }
 }
 
-function usersIn(guest: Guest, {next, now}: GuestSettings, volume: string): FileUser[] {
-  const keys = [...new Set([...Object.keys(now), ...Object.keys(next)])].sort(naturalOrder)
-  return keys
-    .filter((key) => [now[key], next[key]].some((value) => value !== undefined && names(value, volume)))
-    .map((key) => ({...guestOnNode(guest), key}))
-}
-
-function names(value: string, volume: string): boolean {
-  return value.includes(volume) && [...parsePropertyString(value, {defaultKey: 'volume'}).values()].includes(volume)
-}
-
-function obstacleOf(file: VolumeFile, {unknown, users}: FileUse): Failure | undefined {
+function obstacleOf(file: VolumeFile, {unknown, users}: VolumeUse): Failure | undefined {
   const [user] = users
   const label = fileLabel(file)
   if (user !== undefined) {

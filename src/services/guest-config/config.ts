@@ -8,6 +8,7 @@ import {
   KEYS_KNOWN_UP_TO,
   unknownKey,
 } from '../../domain/guest-config/keys.js'
+import {volumesToDelete} from '../../domain/device/deletion.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
@@ -37,6 +38,7 @@ import {retryIfLost} from '../operation/repeat.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
 import {Service} from '../service.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 
@@ -79,7 +81,7 @@ export type ConfigPlan = Plan<ConfigPreview, ConfigChange> & {readonly reading: 
 
 /** The values to send, and the changes that they make. */
 interface ConfigDelta extends ConfigPreview {
-  /** Warning about a name that another guest has. */
+  /** Warnings, e.g. about a name that another guest has. */
   readonly warnings?: readonly string[]
   readonly reading: ConfigReading
   readonly update: GuestOptions
@@ -106,6 +108,7 @@ export class ConfigService extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
   private readonly namesakes = this.pve.service(NameConflicts)
   private readonly releases = this.pve.service(ReleaseGate)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly tasks = this.pve.service(TaskService)
 
   read(guest: Guest, view: ConfigView = {}): ResultAsync<ConfigReading, Failure> {
@@ -178,6 +181,7 @@ export class ConfigService extends Service {
       (request.revert ?? []).length === 0 ? okAsync<PendingValue[], Failure>([]) : this.pending(reading.guest)
     return pending
       .andThen((waiting) => this.checkName(deltaOf(reading, request, waiting), request.allowDuplicate ?? false))
+      .andThen((delta) => this.checkDeletedVolumes(delta))
       .map((delta): ConfigPlan => {
         const {changes, warnings = []} = delta
         return {
@@ -190,6 +194,20 @@ export class ConfigService extends Service {
           reading,
         }
       })
+  }
+
+  /** Removing `unusedN` deletes its volume, so no other guest may use it. */
+  private checkDeletedVolumes(delta: ConfigDelta): ResultAsync<ConfigDelta, Failure> {
+    const {guest, values} = delta.reading
+    const keys = delta.changes
+      .filter(({after, key}) => after === undefined && key.startsWith('unused'))
+      .map(({key}) => key)
+    const deleted = volumesToDelete(guest, values).filter(({key = ''}) => keys.includes(key))
+    return this.volumeUse
+      .requireExclusive(guest, deleted, `remove ${keys.join(', ')} of ${guestLabel(guest)}`)
+      .map((warnings) =>
+        warnings.length === 0 ? delta : {...delta, warnings: [...(delta.warnings ?? []), ...warnings]},
+      )
   }
 
   /** Refuses a new name that would not identify this guest alone. */

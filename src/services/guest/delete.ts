@@ -19,6 +19,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {PowerService} from './power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
+import {VolumeUseService} from './volume-use.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
@@ -49,6 +50,7 @@ export interface GuestJobs {
 export class DeleteService extends Service {
   private readonly jobs = this.pve.repository(JobRepository)
   private readonly storages = this.pve.repository(NodeStorageRepository)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly tasks = this.pve.service(TaskService)
   private readonly power = this.pve.service(PowerService)
 
@@ -79,6 +81,8 @@ export class DeleteService extends Service {
         const refusal = refusalOf(facts, options)
         if (refusal !== undefined) return err(refusal)
         const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : []
+        const exclusive = await this.requireExclusive(guest, status, [...disks, ...unreferenced])
+        if (exclusive.isErr()) return err(exclusive.error)
         return ok(
           makePlan({
             preview: {
@@ -87,7 +91,7 @@ export class DeleteService extends Service {
               ...(guest.haState !== undefined && {haState: guest.haState}),
             },
             destructive: true,
-            warnings: deletionWarnings(facts, options),
+            warnings: [...deletionWarnings(facts, options), ...exclusive.value],
             commands: nativeLines(guest, options),
             apply: (waitOptions) => new ResultAsync(this.delete(guest, options, waitOptions)),
           }),
@@ -127,6 +131,21 @@ export class DeleteService extends Service {
       hint: `To delete it anyway: homelab proxmox ${topicOf(type)} delete ${vmid}`,
       details: {reason: 'other-guest', vmid, node: guest.node},
     })
+  }
+
+  /** Refuses to delete a volume that another guest uses. */
+  private requireExclusive(
+    guest: Guest,
+    status: string,
+    disks: readonly DeletedVolume[],
+  ): ResultAsync<string[], Failure> {
+    const check = (volumes: readonly DeletedVolume[]) =>
+      this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`)
+    if (status === 'stopped') return check(disks)
+    // A disk whose removal is pending appears only in the current configuration.
+    return this.guests
+      .config(guest, {current: true})
+      .andThen((current) => check([...disks, ...volumesToDelete(guest, current)]))
   }
 
   /** Linked clones of a template. Storages that cannot be listed are ignored, because the server checks as well. */

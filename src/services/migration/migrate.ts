@@ -1,6 +1,8 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {parseStorageMap, type StorageMap} from '../../domain/backup/restore-plan.js'
+import {volumesToDelete} from '../../domain/device/deletion.js'
+import {storageOf} from '../../domain/device/disks.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
@@ -24,6 +26,7 @@ import {compareReleases, ReleaseGate} from '../access/release.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {PlacementFactsService} from '../placement/facts.js'
 import {ReachCheck} from '../placement/reach.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
@@ -287,6 +290,13 @@ export class MigrateService extends Service {
         const remedy = `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
         return cannotMove(guest, target, {reason: tie, remedy})
       }
+
+      // A migration deletes the local volumes on the source node.
+      const local = volumesToDelete(guest, config).filter(({volume}) => !index.isShared(storageOf(volume) ?? ''))
+      const exclusive = await this.pve
+        .service(VolumeUseService)
+        .requireExclusive(guest, local, `migrate ${guestLabel(guest)}`)
+      if (exclusive.isErr()) return exclusive.error
 
       const {all = '1', from} = parseStorageMap([storageMap ?? '1']).unwrapOr<StorageMap>({from: new Map()})
       const copies = copiedDisks(moving, target, index, PLACEMENT_POLICY).map(({bytes, to}) => ({

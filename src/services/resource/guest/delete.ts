@@ -47,7 +47,10 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
       ...replicationJobs.map((id) => `replication job ${id}`),
     ]
     const jobNames = backupJobs.map((id) => `backup job ${id}`)
+    // The plan's warning about backup jobs names --purge, which `apply` does not have.
+    const planWarnings = planned.isOk() ? planned.value.warnings.filter((text) => !text.includes('--purge')) : []
     const warnings = [
+      ...planWarnings,
       ...(guest.status === 'stopped' ? [] : [`it is ${guest.status}, and will be stopped`]),
       ...(references.length > 0
         ? [`it will be removed from ${[...references, ...jobNames].join(', ')}`]

@@ -1,0 +1,113 @@
+import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
+
+import {ownerOf} from '../../domain/device/deletion.js'
+import {disksOf, storageOf} from '../../domain/device/disks.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {guestLabel, guestOnNode, topicOf, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {ConfigRepository} from '../../repositories/guest/config.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {fanOut} from '../operation/fan-out.js'
+import {NodeLimit} from '../operation/node-limit.js'
+import {Service} from '../service.js'
+
+/** Maximum number of parallel requests to all nodes. */
+const PARALLEL = 16
+
+/** A guest that has a volume attached, now or after its next start. */
+export interface VolumeUser extends GuestOnNode {
+  /** The drive's key, e.g. `ide2`. */
+  readonly key: string
+}
+
+export interface VolumeUse {
+  readonly users: readonly VolumeUser[]
+  /** Guests whose configuration could not be read. */
+  readonly unknown: readonly {readonly guest: Guest; readonly failure: Failure}[]
+}
+
+/** Finds the guests that use a volume. Proxmox VE deletes a volume without checking other guests. */
+export class VolumeUseService extends Service {
+  private readonly configs = this.pve.repository(ConfigRepository)
+  private readonly limit = new NodeLimit()
+
+  /**
+   * Searches the disks of guests, with one request per guest.
+   * @param volumesFor the volume IDs to search for in a guest
+   */
+  async find(guests: readonly Guest[], volumesFor: (guest: Guest) => readonly string[]): Promise<VolumeUse> {
+    const {cluster, configs, limit} = this
+    const results = await fanOut(
+      guests,
+      (guest) => guestLabel(guest),
+      (guest) =>
+        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => configs.settings(there))),
+      {parallel: PARALLEL},
+    )
+    const users: VolumeUser[] = []
+    const unknown: {guest: Guest; failure: Failure}[] = []
+    for (const [index, result] of results.entries()) {
+      const guest = guests[index] as Guest
+      if (result.ok) {
+        const volumes = volumesFor(guest)
+        const disks = disksOf(guest.type, result.value)
+          .filter(({unused, volume}) => !unused || ownerOf(volume) === guest.vmid)
+          .filter((disk) => volumes.some((volume) => volume === disk.volume || volume === disk.next?.volume))
+        users.push(...disks.map(({key}) => ({...guestOnNode(guest), key})))
+      } else if (result.error.kind !== 'not-found') unknown.push({guest, failure: result.error})
+    }
+
+    return {users, unknown}
+  }
+
+  /**
+   * Checks that no other guest uses the volumes that an operation on `guest` deletes or renames. Fails with `refused`
+   * if one does, or with the failure of a read.
+   * @param action for the message, e.g. `delete web (VM 101)`
+   * @returns warnings about offline nodes. Their guests cannot be read, and an outage must not block a restore
+   */
+  requireExclusive(
+    guest: Guest,
+    disks: readonly {readonly volume: string}[],
+    action: string,
+  ): ResultAsync<string[], Failure> {
+    const volumes = disks.map(({volume}) => volume).filter((volume) => storageOf(volume) !== undefined)
+    if (volumes.length === 0) return okAsync([])
+    return this.cluster
+      .resources('vm')
+      .map(async ({guests, nodes, storages}) => {
+        // On a local storage, the same ID names a different volume on each node.
+        const sharedVolumes = volumes.filter(
+          (volume) => storages.find(({storage}) => storage === storageOf(volume))?.shared !== false,
+        )
+        const volumesFor = ({node}: Guest) => (node === guest.node ? volumes : sharedVolumes)
+        const others = guests.filter((other) => other.vmid !== guest.vmid && volumesFor(other).length > 0)
+        const offline = nodes
+          .filter(({node, status}) => status === 'offline' && others.some((other) => other.node === node))
+          .map(({node}) => node)
+        const reachable = others.filter(({node}) => !offline.includes(node))
+        return {offline, use: await this.find(reachable, volumesFor)}
+      })
+      .andThen(({offline, use: {unknown, users}}) => {
+        if (users.length > 0) return err(inUse(action, users))
+        const [unread] = unknown
+        if (unread !== undefined) {
+          const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`
+          return fail(unread.failure.kind, `cannot ${action}: ${reason}: ${unread.failure.message}`, {
+            hint: `Try again when node ${unread.guest.node} responds`,
+            details: {reason: 'use-unknown', guests: unknown.map((entry) => entry.guest.vmid)},
+          })
+        }
+
+        return ok(offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`))
+      })
+  }
+}
+
+function inUse(action: string, users: readonly VolumeUser[]): Failure {
+  const disks = users.map((user) => `${user.key} of ${guestLabel(user)}`)
+  const commands = users.map(({key, type, vmid}) => `homelab proxmox ${topicOf(type)} disk detach ${vmid} ${key}`)
+  return failure('refused', `cannot ${action}: a volume is also attached as ${disks.join(', ')}`, {
+    hint: `Move that disk to another storage, or detach it first: ${commands.join('; ')}`,
+    details: {reason: 'in-use', usedBy: users},
+  })
+}

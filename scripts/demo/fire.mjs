@@ -2,14 +2,12 @@
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import {delimiter, join} from 'node:path'
+import {env, homelab, show} from './session.mjs'
 
 const SECRET = {mode: 0o600}
 
-/**
- * @param homelab runs a command line, like `homelab` in demo.mjs
- * @param folder an empty folder
- */
-export async function fire({env, folder, homelab, show}) {
+/** @param folder an empty folder */
+export async function fire(folder) {
   if (spawnSync('restic', ['version']).status !== 0) return show('recovery after a fire', 'Install restic to see it.')
   const {NodeArchives, S3Server, selfSigned} = await loadHelpers()
   const {startSimulator} = await import('homelab/simulator')
@@ -86,14 +84,16 @@ services:
 
 /** Adds an empty repository with a cheap key. With a real key, each call of restic takes half a second longer. */
 function addRepository(cloud) {
-  const files = JSON.parse(fs.readFileSync(new URL('../test/fixtures/quick-repository.json', import.meta.url), 'utf8'))
+  const files = JSON.parse(
+    fs.readFileSync(new URL('../../test/fixtures/quick-repository.json', import.meta.url), 'utf8'),
+  )
   for (const [name, data] of Object.entries(files)) cloud.objects.set(name, Buffer.from(data, 'base64'))
 }
 
 /** Loads the stand-ins for an S3 server and for SSH, which the tests also use. */
 async function loadHelpers() {
   const {tsImport} = await import('tsx/esm/api')
-  const load = (name) => tsImport(`../test/helpers/${name}.ts`, import.meta.url)
+  const load = (name) => tsImport(`../../test/helpers/${name}.ts`, import.meta.url)
   return Object.assign(
     {},
     ...(await Promise.all(['s3-server', 'certificate', 'autopilot/fire/node-archives'].map(load))),

@@ -33,7 +33,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
   static override examples = [
     {
       description: 'Restore as a new guest and keep the original',
-      command: '<%= config.bin %> <%= command.id %> web@latest --as web-test --start',
+      command: '<%= config.bin %> <%= command.id %> web@latest --as web-restored --start',
     },
     '<%= config.bin %> <%= command.id %> dns@2026-01-31 --as dns-old --storage local-lvm --bridge vmbr9 --memory 512MiB',
     {

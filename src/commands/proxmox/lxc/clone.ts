@@ -7,7 +7,7 @@ export default class LxcClone extends GuestCloneCommand {
 
   static override hiddenAliases = ['proxmox:ct:clone']
   static override examples = [
-    '<%= config.bin %> <%= command.id %> dns dns-2',
+    '<%= config.bin %> <%= command.id %> playground playground-2',
     '<%= config.bin %> <%= command.id %> dns dns-test --snapshot before-upgrade',
     '<%= config.bin %> <%= command.id %> debian-base web-1 --linked',
     '<%= config.bin %> <%= command.id %> proxy proxy-2 --target pve1 --storage nas',

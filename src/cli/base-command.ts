@@ -10,6 +10,7 @@ import {wantsJson, type OutputFormat, type View} from './output/format.js'
 import {render} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
+import {terminalWidth, wrapProse} from './output/wrap.js'
 import {nonGreedy, settleFlags, withoutRequired, withoutStdin} from './parser-input.js'
 import {environmentOf, timingOf} from './process/environment.js'
 import {runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
@@ -263,6 +264,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (this.format === 'table') this.runtime.stdout.write(`${printableLines(text)}\n`)
   }
 
+  /** Like `line`, for prose, which is wrapped on a terminal. */
+  protected paragraph(text: string): void {
+    this.line(wrapProse(text, terminalWidth(this.runtime.stdout)))
+  }
+
   /** Prints a note to stderr, unless `--quiet` is set. */
   note(text: string): void {
     if (!this.globals.quiet) this.progress.note(text)
@@ -476,7 +482,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       ...(this.#flags?.jq === undefined ? {} : {jq: this.#flags.jq}),
       ...(this.#flags?.columns === undefined ? {} : {columns: this.#flags.columns}),
       ...(this.#flags?.sort === undefined ? {} : {sort: this.#flags.sort}),
-      ...(stdout.isTTY && stdout.columns ? {terminalWidth: stdout.columns} : {}),
+      ...defined({terminalWidth: terminalWidth(stdout)}),
       ...(this.#jsonFields !== undefined && {fields: this.#jsonFields}),
       wide: this.#flags?.wide === true || this.#flags?.output === 'wide',
       colored: wantsColor(stdout, this.runtime.env),

@@ -320,7 +320,7 @@ export function applyOptions(command: BaseCommand, flags: ChangeFlags): ApplyOpt
 }
 
 function showNative(command: BaseCommand, commands: readonly NativeLine[]): object {
-  return command.present({commands}, {text: nativeScript(commands)})
+  return command.present({commands}, {text: nativeScript(commands), verbatim: true})
 }
 
 function valuesOf<V>(done: readonly TargetResult<V>[]): V[] {

@@ -261,7 +261,8 @@ export async function answer(
   Object.defineProperty(process, 'stdin', {...stdin, get: () => keyboard})
   try {
     const runtime = {...options.runtime, stdin: Object.assign(Readable.from([]), {isTTY: true})}
-    return await run(cluster, argv, {...options, runtime, terminalWidth: 100})
+    // Nothing wraps at this width. Line breaks would depend on the length of masked values, such as temporary paths.
+    return await run(cluster, argv, {...options, runtime, terminalWidth: 1000})
   } finally {
     globalThis.setTimeout = setTimeout
     Object.defineProperty(process, 'stdin', stdin)

@@ -77,7 +77,7 @@ The exit code is 0 if the configurations match and 1 if they differ.`
           ...(after !== undefined && {right: after}),
         })),
       },
-      {text},
+      {text, verbatim: true},
     )
   }
 

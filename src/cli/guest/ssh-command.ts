@@ -41,7 +41,10 @@ export abstract class GuestSshCommand extends BaseCommand {
     const options = {batch: this.globals['no-input'], more: words}
     if (flags['dry-run']) {
       const command = ['ssh', ...sshArguments(target, options)]
-      return this.present({dryRun: true, vmid: guest.vmid, address, command}, {text: shellLine(command)})
+      return this.present(
+        {dryRun: true, vmid: guest.vmid, address, command},
+        {text: shellLine(command), verbatim: true},
+      )
     }
 
     const shown = this.format === 'table'

@@ -32,6 +32,8 @@ export interface View<Row = never> {
   readonly empty?: string
   /** Complete text for users, instead of a table. If empty, nothing is printed. */
   readonly text?: string
+  /** True if `text` is a file, script or log. Otherwise it is prose, which is wrapped on a terminal. */
+  readonly verbatim?: boolean
   /** Adds colours to `text`, after control characters from the server were removed. */
   readonly paint?: (text: string) => Promise<string>
 }

@@ -3,6 +3,7 @@ import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import {renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
+import {wrapProse} from './wrap.js'
 
 import type {Failure} from '../../domain/failure.js'
 import type {OutputFormat, View} from './format.js'
@@ -84,7 +85,8 @@ export async function render<Row>(
 
     case 'table': {
       if (view.text !== undefined) {
-        const text = printableLines(view.text === '' || view.text.endsWith('\n') ? view.text : `${view.text}\n`)
+        const safe = printableLines(view.text === '' || view.text.endsWith('\n') ? view.text : `${view.text}\n`)
+        const text = view.verbatim === true ? safe : wrapProse(safe, options.terminalWidth)
         return ok(options.colored === true && view.paint !== undefined ? await view.paint(text) : text)
       }
 

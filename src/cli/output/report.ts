@@ -3,6 +3,7 @@ import {oneLine, trimmedLines} from '../../domain/text/lines.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 import {jsonText} from './render.js'
 import {printable, printableLines} from './text-width.js'
+import {terminalWidth, wrapProse} from './wrap.js'
 
 /** Prints a failure: one JSON document to stdout, or `error:` and `hint:` to stderr, with the task and its log between them. */
 export async function reportFailure(failed: Failure, runtime: Runtime, json: boolean): Promise<void> {
@@ -13,21 +14,27 @@ export async function reportFailure(failed: Failure, runtime: Runtime, json: boo
 
   const {bold, dim, red} = await colors(runtime)
   // Text from a server must not contain control characters.
-  const [first = '', ...more] = trimmedLines(failed.message).map((line) => printable(line))
-  const lines = [`${bold(red('error:'))} ${first}`, ...more.map((line) => `  ${line}`)]
+  const message = trimmedLines(failed.message).map((line) => printable(line))
+  const lines = [labelled('error:', message.join('\n  '), (label) => bold(red(label)), runtime)]
   if (failed.upid !== undefined) lines.push(`${dim('task:')} ${printable(failed.upid)}`)
   for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(line)}`))
-  if (failed.hint !== undefined) lines.push(`${bold('hint:')} ${printable(oneLine(failed.hint))}`)
+  if (failed.hint !== undefined) lines.push(labelled('hint:', printable(oneLine(failed.hint)), bold, runtime))
   runtime.stderr.write(`${lines.join('\n')}\n`)
 }
 
 /** Prints a line to stderr with a highlighted first word, such as `warning: …`. */
 export async function reportLine(word: 'warning', text: string, runtime: Runtime): Promise<void> {
   const {bold, yellow} = await colors(runtime)
-  runtime.stderr.write(`${bold(yellow(`${word}:`))} ${printableLines(text)}\n`)
+  const message = labelled(`${word}:`, printableLines(text), (label) => bold(yellow(label)), runtime)
+  runtime.stderr.write(`${message}\n`)
 }
 
 type Paint = (text: string) => string
+
+/** Wraps a message for stderr. The label is painted afterwards, because colour codes have no width. */
+function labelled(label: string, text: string, paint: Paint, runtime: Runtime): string {
+  return paint(label) + wrapProse(`${label} ${text}`, terminalWidth(runtime.stderr)).slice(label.length)
+}
 
 /** Loads chalk only if there is something to colour. */
 async function colors(runtime: Runtime): Promise<{bold: Paint; dim: Paint; red: Paint; yellow: Paint}> {

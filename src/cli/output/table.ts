@@ -1,6 +1,7 @@
 import {fieldAt, headerOf, type Column} from './columns.js'
 import {asTime} from './human.js'
 import {printable, textWidth, truncate, truncateMiddle} from './text-width.js'
+import {wrapProse} from './wrap.js'
 
 export interface TableOptions {
   readonly header: boolean
@@ -38,7 +39,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
   const below = isTooWide ? columns.find(({isFootnote}) => isFootnote) : undefined
   if (below !== undefined && below !== columns[0]) {
     const others = columns.filter((column) => column !== below)
-    return renderTable(rows, others, options) + footnotes(rows, columns[0]!, below)
+    return renderTable(rows, others, options) + wrapProse(footnotes(rows, columns[0]!, below), options.maxWidth)
   }
 
   const shown = fit(measured, options)

@@ -44,7 +44,7 @@ export abstract class ExportCommand extends BaseCommand {
     const text = documents.map(yamlOf).join('---\n')
     const {stdout} = this.runtime
     // Output for people is cleaned of control characters, which would change the notes in a redirected export.
-    if (this.format !== 'table' || stdout.isTTY) return this.present(documents, {text: text.trimEnd()})
+    if (this.format !== 'table' || stdout.isTTY) return this.present(documents, {text: text.trimEnd(), verbatim: true})
     stdout.write(text)
     return this.present(documents, {text: ''})
   }

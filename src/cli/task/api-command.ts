@@ -83,7 +83,7 @@ export abstract class ApiCommand extends BaseCommand {
 
     const text =
       typeof data === 'string' ? data : data === null || data === undefined ? '' : JSON.stringify(data, null, 2)
-    return this.present((data ?? null) as object, {text})
+    return this.present((data ?? null) as object, {text, verbatim: true})
   }
 
   private readValue(source: string): ResultAsync<string, Failure> {

@@ -1,4 +1,5 @@
 import {printable, printableLines, truncate} from '../output/text-width.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 
 /** Shows the current step on stderr. */
@@ -30,6 +31,10 @@ export function createProgress(runtime: Runtime, options: ProgressOptions): Prog
   // Some pseudo-terminals have no size; ora would count their lines forever.
   const animate = runtime.stderr.isTTY && (runtime.stderr.columns ?? 0) > 0 && runtime.env.TERM !== 'dumb'
   return animate ? new TerminalProgress(runtime) : new ScriptProgress(runtime, options.verbose)
+}
+
+function writeNote({stderr}: Runtime, text: string): void {
+  stderr.write(`${wrapProse(printableLines(text), terminalWidth(stderr))}\n`)
 }
 
 class SilentProgress implements Progress {
@@ -73,13 +78,13 @@ class ScriptProgress implements Progress {
   }
 
   note(text: string): void {
-    this.runtime.stderr.write(`${printableLines(text)}\n`)
+    writeNote(this.runtime, text)
   }
 
   stop(): void {}
 
   #step(text: string): void {
-    if (this.verbose) this.runtime.stderr.write(`${printableLines(text)}\n`)
+    if (this.verbose) writeNote(this.runtime, text)
   }
 }
 
@@ -125,7 +130,7 @@ class TerminalProgress implements Progress {
   note(text: string): void {
     const running = this.#spinner?.isSpinning ?? false
     this.#spinner?.stop()
-    this.runtime.stderr.write(`${printableLines(text)}\n`)
+    writeNote(this.runtime, text)
     if (running) this.#spinner?.start()
   }
 
@@ -141,7 +146,7 @@ class TerminalProgress implements Progress {
 
   #end(symbol: string, text: string | undefined): void {
     this.stop()
-    if (text !== undefined) this.runtime.stderr.write(`${symbol} ${printableLines(text)}\n`)
+    if (text !== undefined) writeNote(this.runtime, `${symbol} ${text}`)
   }
 
   #load(): void {

@@ -3,6 +3,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
 import {printable} from '../output/text-width.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {Runtime} from '../process/runtime.js'
 
 export interface PromptOptions {
@@ -42,7 +43,7 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
     new ResultAsync(
       possible
         ? import('@inquirer/prompts')
-            .then((prompts) => put(prompts, printable(question)))
+            .then((prompts) => put(prompts, questionText(question, runtime)))
             .then(
               (answer): Result<T, Failure> => ok(answer),
               (error: unknown) => err(unanswered(error)),
@@ -73,6 +74,11 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
         }
       }),
   }
+}
+
+/** Wraps a question, leaving space for the `? ` that Inquirer prints before it. */
+function questionText(question: string, {stderr}: Runtime): string {
+  return wrapProse(`? ${printable(question)}`, terminalWidth(stderr)).slice(2)
 }
 
 function cannotAsk(question: string, flag: string, noInput: boolean): Failure {

@@ -57,7 +57,7 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const text = [...privileges.map(({path, privileges}) => `${path}: ${privileges.join(', ')}`), '', ...commands]
     return this.present(
       {privileges, commands},
-      {text: commands.length === 0 ? 'no privileges needed' : text.join('\n')},
+      {text: commands.length === 0 ? 'no privileges needed' : text.join('\n'), verbatim: true},
     )
   }
 }

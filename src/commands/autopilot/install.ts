@@ -34,7 +34,10 @@ export default class AutopilotInstall extends AutopilotCommand {
     const unit = unitFor([...ownProgram(this.config.root), ...serve], this.environment)
     const {text} = unit
     if (flags['dry-run'])
-      return this.present({dryRun: true, unit: unit.file, text}, {text: `would write ${unit.file}:\n\n${text}`})
+      return this.present(
+        {dryRun: true, unit: unit.file, text},
+        {text: `would write ${unit.file}:\n\n${text}`, verbatim: true},
+      )
     const programs = new Programs(programEnvironment(this.runtime.env), this.signal)
     if (flags.start && !(await hasSystemd(programs)))
       this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {

@@ -51,7 +51,7 @@ export default class AutopilotLogs extends AutopilotCommand {
     const entries = selected.slice(Math.max(0, selected.length - count))
     if (all.length === 0) this.note('the daemon log is empty. To start the daemon: homelab autopilot install --start')
     else if (selected.length === 0) this.note('no log entries match')
-    if (!flags.follow) return this.present(entries, {text: entries.map(entryText).join('\n')})
+    if (!flags.follow) return this.present(entries, {text: entries.map(entryText).join('\n'), verbatim: true})
 
     for (const entry of entries) this.line(entryText(entry))
     while (!this.signal.aborted) {

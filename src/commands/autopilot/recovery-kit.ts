@@ -47,6 +47,6 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     protectOutput()
     remember()
     this.note('print the recovery kit, then delete the file: a kit stored on this machine would be lost with it')
-    return this.present(kit, {text: text.trimEnd()})
+    return this.present(kit, {text: text.trimEnd(), verbatim: true})
   }
 }

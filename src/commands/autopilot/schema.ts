@@ -10,6 +10,6 @@ export default class AutopilotSchema extends AutopilotCommand {
     await this.parse(AutopilotSchema)
     const {autopilotJsonSchema} = await import('../../autopilot/file/schema.js')
     const schema = autopilotJsonSchema()
-    return this.present(schema, {text: JSON.stringify(schema, undefined, 2)})
+    return this.present(schema, {text: JSON.stringify(schema, undefined, 2), verbatim: true})
   }
 }

@@ -102,7 +102,7 @@ export default class AutopilotServe extends CredentialCommand {
     daemons.setDashboard(address)
     this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${address.urls.join(' ')}`)
     const login = {token, folder, fileWords: this.fileWords, isTerminal: this.runtime.stdout.isTTY}
-    for (const line of dashboardLines(address, login, this.runtime.now())) this.line(line)
+    for (const line of dashboardLines(address, login, this.runtime.now())) this.paragraph(line)
     for (const warning of startWarnings(autopilot.settings)) await this.warning(warning)
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))

@@ -21,6 +21,6 @@ export default class Completion extends BaseCommand {
     const {args} = await this.parse(Completion)
     const shell = args.shell as keyof typeof COMPLETION_SCRIPTS
     const script = COMPLETION_SCRIPTS[shell]
-    return this.present({shell, script}, {text: script})
+    return this.present({shell, script}, {text: script, verbatim: true})
   }
 }

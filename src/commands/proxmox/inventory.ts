@@ -39,11 +39,11 @@ export default class Inventory extends HostsCommand {
     const {stringify} = await import('yaml')
     // Ansible reads YAML 1.1, in which a guest named "no" needs quotes.
     const text = stringify(staticInventory(list.hosts), {version: '1.1', aliasDuplicateObjects: false})
-    return this.present(list, {text, rows: list.hosts})
+    return this.present(list, {text, rows: list.hosts, verbatim: true})
   }
 
   private answerAnsible(answer: object): object {
     this.endWith(0)
-    return this.present(answer, {text: jsonText(answer)})
+    return this.present(answer, {text: jsonText(answer), verbatim: true})
   }
 }

@@ -16,6 +16,6 @@ export default class SshConfig extends HostsCommand {
   async run(): Promise<object> {
     const {flags} = await this.parse(SshConfig)
     const list = await this.findHosts(flags)
-    return this.present(list, {text: sshConfig(list.hosts), rows: list.hosts})
+    return this.present(list, {text: sshConfig(list.hosts), rows: list.hosts, verbatim: true})
   }
 }

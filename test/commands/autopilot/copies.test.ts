@@ -223,7 +223,7 @@ describe('copies at other destinations', () => {
     await backUp(3)
     expect(messages()).to.contain('photos@usb: no recent copy').and.contain(at('usb'))
     const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
-    expect(narrow.stdout).to.match(/usb: unknown\n\nphotos: .*is its disk connected\?\n$/)
+    expect(narrow.stdout.replaceAll('\n  ', ' ')).to.match(/usb: unknown\n\nphotos: .*is its disk connected\?\n$/)
     fs.renameSync(at('drawer'), at('usb'))
     expect((await run('status')).stderr).to.contain('usb lacks the newest backup of photos')
     await backUp(4)

@@ -116,7 +116,7 @@ export abstract class AddCommand extends AutopilotCommand {
     if (dryRun) {
       const lines = added.map(({key, value}) => `  ${key}: ${inline(value)}`)
       const text = [...tested, `would add ${noun} ${name} to ${file}:`, ...lines].join('\n')
-      return this.present({...result, dryRun}, {text})
+      return this.present({...result, dryRun}, {text, verbatim: true})
     }
 
     const [purpose, words] =

@@ -1,3 +1,4 @@
+import {wrapProse} from '../../../cli/output/wrap.js'
 import {RESTORE_POOL, TEST_POOL} from '../../hypervisors/proxmox/deployed.js'
 import type {ApiGrant} from './grants.js'
 
@@ -83,12 +84,5 @@ export function shortList(names: readonly string[]): string {
 
 /** Word-wraps a text, with a hanging indent for the continuation lines. */
 export function wrapped(text: string, indent: number): string[] {
-  const [first = '', ...words] = text.split(' ')
-  const lines = [' '.repeat(indent) + first]
-  for (const word of words) {
-    if (`${lines.at(-1)} ${word}`.length > WIDTH) lines.push(' '.repeat(indent + 2) + word)
-    else lines[lines.length - 1] += ` ${word}`
-  }
-
-  return lines
+  return wrapProse(' '.repeat(indent) + text, WIDTH).split('\n')
 }

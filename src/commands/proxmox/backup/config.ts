@@ -26,7 +26,7 @@ export default class BackupShowConfig extends BackupCommand {
         config: values,
         ...(description !== undefined && {description}),
       },
-      {text: maskSavedConfig(text)},
+      {text: maskSavedConfig(text), verbatim: true},
     )
   }
 }

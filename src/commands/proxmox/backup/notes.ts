@@ -31,7 +31,7 @@ export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBa
     const changes = await this.use(BackupChangeService)
     if (args.text === undefined && !flags.clear) {
       const shown = await this.unwrap(changes.show(backup))
-      return this.present(shown, {text: shown.notes ?? '', nameKey: 'volume'})
+      return this.present(shown, {text: shown.notes ?? '', nameKey: 'volume', verbatim: true})
     }
 
     const text = flags.clear ? '' : args.text === '-' ? await this.unwrap(readStdin(this.runtime)) : (args.text ?? '')

@@ -19,6 +19,6 @@ export default class FirewallLog extends BaseCommand {
     const {flags} = await this.parse(FirewallLog)
     const place = await this.unwrap((await this.use(PlaceService)).firewall(flags))
     const lines = await this.unwrap((await this.use(EntryService)).log(place, flags.limit))
-    return this.present({lines}, {text: lines.join('\n')})
+    return this.present({lines}, {text: lines.join('\n'), verbatim: true})
   }
 }

@@ -47,6 +47,6 @@ export default class NodeSyslog extends BaseCommand {
         ...defined({service, since, until}),
       }),
     )
-    return this.present({node, lines}, {text: lines.join('\n')})
+    return this.present({node, lines}, {text: lines.join('\n'), verbatim: true})
   }
 }

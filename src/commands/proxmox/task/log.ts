@@ -31,7 +31,7 @@ To find out why a task failed, use "task why".`
     const {upid} = args
     if (!flags.follow) {
       const lines = await this.unwrap(tasks.log(upid))
-      return this.present({upid, lines}, {text: lines.join('\n')})
+      return this.present({upid, lines}, {text: lines.join('\n'), verbatim: true})
     }
 
     const lines: string[] = []

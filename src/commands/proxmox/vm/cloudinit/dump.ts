@@ -24,6 +24,6 @@ export default class VmCloudinitDump extends BaseCommand {
     const vm = await this.unwrap(guests.find('qemu', args.name))
     const part = PARTS.find((known) => known === args.part) ?? 'user'
     const text = await this.unwrap((await this.use(CloudInitService)).dump(vm, part))
-    return this.present({vmid: vm.vmid, part, text}, {text})
+    return this.present({vmid: vm.vmid, part, text}, {text, verbatim: true})
   }
 }

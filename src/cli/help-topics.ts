@@ -6,6 +6,7 @@ export const FIRST_STEPS = {
   'MANAGE A CLUSTER': [
     ['Try a simulated cluster', 'simulator start'],
     ['Log in to your cluster', 'auth login https://pve1.lan:8006'],
+    ['Create a VM from a template', 'proxmox vm create web ubuntu-22.04'],
     ['List your VMs', 'proxmox vm list'],
     ['Watch CPU and memory usage', 'top'],
     ['Find problems in the cluster', 'doctor'],
@@ -29,6 +30,29 @@ export const FIRST_STEPS = {
     ['List the exit codes', 'help exit-codes'],
   ],
 } as const
+
+/** The environment variables that replace `auth login`, for `homelab --help`. */
+export const CI_VARIABLES = [
+  {name: 'HOMELAB_ENDPOINTS', description: 'Node URLs, separated by commas'},
+  {name: 'HOMELAB_TOKEN_ID', description: 'API token ID, such as ci@pve!runner'},
+  {name: 'HOMELAB_TOKEN_SECRET', description: 'API token secret'},
+  {name: 'HOMELAB_FINGERPRINT', description: 'SHA-256 fingerprints of self-signed certificates'},
+]
+
+/** Headings for the help of large topics, by topic ID. Each lists subtopics and commands, the most used first. */
+export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly string[]>>>([
+  [
+    'proxmox',
+    {
+      'EVERYDAY COMMANDS': ['vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
+      'STORAGE, TEMPLATES AND BACKUP JOBS': ['storage', 'template', 'iso', 'image', 'job'],
+      'CONFIGURATION AS FILES': ['export', 'diff', 'plan', 'apply', 'history', 'undo'],
+      NETWORKING: ['network', 'firewall', 'sdn'],
+      'AVAILABILITY AND PLACEMENT': ['ha', 'replication', 'placement', 'rebalance'],
+      'USERS AND PERMISSIONS': ['user', 'group', 'token', 'role', 'acl', 'realm', 'pool'],
+    },
+  ],
+])
 
 /** The summary of every topic (a folder in `commands/`), for help, shell completion and the reference. */
 export const TOPICS: ReadonlyMap<string, string> = new Map(

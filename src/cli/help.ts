@@ -2,7 +2,8 @@ import {CommandHelp, Help, type Command, type Interfaces} from '@oclif/core'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {FIRST_STEPS, PROGRAM_SUMMARY, TOPICS} from './help-topics.js'
+import {CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
+import {wrapProse} from './output/wrap.js'
 
 interface Content {
   readonly args: Command.Arg.Any[]
@@ -44,17 +45,47 @@ export class ProgramHelp extends Help {
     const width = Math.max(...Object.values(FIRST_STEPS).flatMap((rows) => rows.map(([task]) => task.length)))
     const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) => this.#taskSection(heading, rows, width))
     const usage = this.section('USAGE', `$ ${bin} COMMAND [flags]`)
-    const sections = [PROGRAM_SUMMARY, usage, this.formatTopics(topics), this.formatCommands(commands), ...firstSteps]
+    const variables = this.section('CONNECT FROM A SCRIPT OR CI', CI_VARIABLES)
+    const sections = [
+      PROGRAM_SUMMARY,
+      usage,
+      this.formatTopics(topics),
+      this.formatCommands(commands),
+      ...firstSteps,
+      variables,
+    ]
     this.log(`${sections.join('\n\n')}\n`)
   }
 
   /** The autopilot has about 30 commands, so its help ends with the ones for everyday tasks. */
   protected override async showTopicHelp(topic: Interfaces.Topic): Promise<void> {
-    await super.showTopicHelp(topic)
+    const groups = TOPIC_GROUPS.get(topic.name)
+    if (groups === undefined) await super.showTopicHelp(topic)
+    else this.#showGroups(topic, groups)
     if (topic.name !== 'autopilot') return
     const rows: readonly (readonly [string, string])[] = FIRST_STEPS['AUTOMATE BACKUPS, UPDATES AND MONITORING']
     const width = Math.max(...rows.map(([task]) => task.length))
     this.log(`${this.#taskSection('COMMON TASKS', rows, width)}\n`)
+  }
+
+  /** Lists the subtopics and commands of a topic by group. Those without a group come last. */
+  #showGroups(topic: Interfaces.Topic, groups: Readonly<Record<string, readonly string[]>>): void {
+    const prefix = `${topic.name}:`
+    const summaries = new Map([
+      ...this.sortedCommands.map((command) => [command.id, this.summary(command)] as const),
+      ...this.sortedTopics.map((subtopic) => [subtopic.name, withSummary(subtopic).description] as const),
+    ])
+    const names = [...summaries.keys()]
+      .filter((id) => id.startsWith(prefix) && !id.includes(':', prefix.length))
+      .map((id) => id.slice(prefix.length))
+    const grouped = Object.values(groups).flat()
+    const others = names.filter((name) => !grouped.includes(name)).sort()
+    const width = Math.max(...names.map((name) => name.length))
+    this.log(this.formatTopic(topic))
+    for (const [heading, members] of Object.entries({...groups, 'ADDITIONAL COMMANDS': others})) {
+      const rows = members.map((name) => ({name: name.padEnd(width), description: summaries.get(prefix + name) ?? ''}))
+      if (rows.length > 0) this.log(`${this.section(heading, rows)}\n`)
+    }
   }
 
   #taskSection(heading: string, rows: readonly (readonly [task: string, command: string])[], width: number): string {
@@ -78,6 +109,11 @@ function withSummary(topic: Interfaces.Topic): Interfaces.Topic {
 
 /** Usage, description and examples, then the flags by group, without the global flags. */
 export class CommandPage extends CommandHelp {
+  /** oclif would also break commands and links. */
+  override wrap(body: string, spacing = this.indentSpacing): string {
+    return wrapProse(this.render(body), this.opts.maxWidth - spacing, '')
+  }
+
   protected override sections() {
     return [
       {header: 'USAGE', generate: () => this.usage()},

@@ -60,7 +60,7 @@ function chosen(configuration: Configuration, desired: string | undefined): Resu
 
   if (names.length === 0 && desired === undefined) {
     return fail('config-invalid', 'no cluster is configured', {
-      hint: 'to log in: homelab auth login https://HOST:8006 (or try a simulated cluster: homelab simulator start)',
+      hint: 'to log in: homelab auth login https://HOST:8006 (or try a simulated cluster: homelab simulator start). In CI, set HOMELAB_ENDPOINTS, HOMELAB_TOKEN_ID and HOMELAB_TOKEN_SECRET',
     })
   }
 

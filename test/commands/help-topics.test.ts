@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {FIRST_STEPS, TOPICS} from '../../src/cli/help-topics.js'
+import {FIRST_STEPS, TOPIC_GROUPS, TOPICS} from '../../src/cli/help-topics.js'
 import {allCommands, runCommand} from '../helpers/run-command.js'
 
 describe('help topics', () => {
@@ -17,7 +17,8 @@ describe('help topics', () => {
   it('every topic summary fits on one line of an 80-column terminal', async () => {
     for (const [topic, summary] of TOPICS) {
       const {stdout} = await runCommand([...topic.split(' ').slice(0, -1), '--help'])
-      const line = stdout.split('\n').find((text) => text.startsWith(`  ${topic}  `) && text.endsWith(summary))
+      const name = new RegExp(`^  (${topic}|${topic.split(' ').at(-1)})  `)
+      const line = stdout.split('\n').find((text) => name.test(text) && text.endsWith(summary))
       expect(line, topic).to.have.length.at.most(80)
     }
   })
@@ -27,12 +28,33 @@ describe('help topics', () => {
     expect(stdout.split('\n')[0]).to.equal(TOPICS.get('proxmox vm disk'))
   })
 
+  it('grouped help lists every command of the topic once, in the order of the groups', async () => {
+    const commands = (await allCommands()).filter(
+      ({hidden, hiddenAliases, id}) => !hidden && !hiddenAliases.includes(id),
+    )
+    for (const [topic, groups] of TOPIC_GROUPS) {
+      const names = commands.filter(({id}) => id.startsWith(`${topic}:`)).map(({id}) => id.split(':')[1])
+      const listed = (await runCommand([topic, '--help'])).stdout.match(/(?<=^ {2})[a-z-]+/gm)
+      expect(listed).to.have.members([...new Set(names)])
+      expect(listed).to.include.ordered.members(Object.values(groups).flat())
+    }
+  })
+
+  it('the root help and the error for a missing cluster name the variables for CI', async () => {
+    for (const argv of [['--help'], ['proxmox', 'vm', 'list']]) {
+      const {stderr, stdout} = await runCommand(argv)
+      expect(stdout + stderr)
+        .to.include('HOMELAB_ENDPOINTS')
+        .and.include('HOMELAB_TOKEN_SECRET')
+    }
+  })
+
   it('the root help suggests only commands that exist', async () => {
     const ids = (await allCommands()).map(({id}) => id.replaceAll(':', ' '))
     const {stdout} = await runCommand(['--help'])
     for (const [task, command] of Object.values(FIRST_STEPS).flat()) {
       expect(stdout).to.match(new RegExp(`^  ${task} +homelab ${command}$`, 'm'))
-      expect(ids).to.include(command.replace(/ https:.*|^help (?=proxmox)/, ''))
+      expect(ids).to.include(command.replace(/ https:.*| web .*|^help (?=proxmox)/, ''))
     }
   })
 })

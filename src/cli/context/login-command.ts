@@ -152,7 +152,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (requested === undefined) {
       if (!this.prompt.possible) return undefined
       this.runtime.stderr.write(
-        'With an API token, no password is stored here, and you can revoke it at any time.\nThe token has all permissions of its user; to limit it to a role, use --role ROLE.\n',
+        'With an API token, no password is stored here, and you can revoke it at any time.\nThe token has all permissions of its user. To limit it, use --role ROLE.\n',
       )
       if (
         !(await this.unwrap(this.prompt.confirm('Create an API token?', '--create-token or --no-create-token', true)))

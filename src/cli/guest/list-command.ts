@@ -41,7 +41,8 @@ export const guestColumns: readonly Column<Guest>[] = [
   {key: 'name'},
   {key: 'type', default: false},
   {key: 'node'},
-  {key: 'status'},
+  // Proxmox VE reports templates as stopped, although they cannot be started.
+  {key: 'status', format: (status, {template}) => (template && status === 'stopped' ? 'template' : String(status))},
   {key: 'template', default: false},
   {key: 'cpus', header: 'CPUS', align: 'right'},
   {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right'},

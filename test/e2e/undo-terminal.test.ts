@@ -52,7 +52,7 @@ describe('a change that needs confirmation', () => {
   async function changeMtu(login = {}): Promise<number> {
     const pid = await start(SET_MTU, login)
     session.type('y\r')
-    await session.sees('still work?')
+    await session.sees(/still\s+work\?/)
     expect(await mtu()).to.equal(1400)
     return pid
   }
@@ -86,7 +86,7 @@ describe('a change that needs confirmation', () => {
 
   it('an unconfirmed change is undone before the command exits after SIGHUP', async () => {
     process.kill(await changeMtu(), 'SIGHUP')
-    await session.sees('the change was undone')
+    await session.sees(/the\s+change\s+was\s+undone/)
     await session.exited
     expect(await mtu()).to.equal(undefined)
   })
@@ -119,7 +119,7 @@ describe('a change that needs confirmation', () => {
   it('the command undoes the change itself if the watchdog was killed', async () => {
     process.kill(childOf(await changeMtu()), 'SIGKILL')
     session.type('n\r')
-    await session.sees('the change was undone')
+    await session.sees(/the\s+change\s+was\s+undone/)
     expect(await mtu()).to.equal(undefined)
   })
 

@@ -41,6 +41,11 @@ type Values = Record<string, unknown>
 /** Frequent write requests that change no settings, and need not wait for the history to load. */
 const ACTIONS = /^\/nodes\/[^/]+\/(qemu|lxc)\/\d+\/(status|agent)\/|\/(termproxy|vzdump)$/
 
+interface ExistenceFlags {
+  readonly 'if-exists'?: boolean
+  readonly 'if-not-exists'?: boolean
+}
+
 interface TableFlags {
   readonly columns?: readonly string[]
   readonly sort?: string
@@ -57,7 +62,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
   #recording: Promise<Recording> | undefined
-  #flags: (GlobalFlags & TableFlags) | undefined
+  #flags: (ExistenceFlags & GlobalFlags & TableFlags) | undefined
   #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
   #exitCode = 0
@@ -274,6 +279,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (!this.globals.quiet) this.progress.note(text)
   }
 
+  /** Prints a part of the result that is not data to stderr; only in the format `table`, because the others include it. */
+  remark(text: string): void {
+    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(text)}\n`)
+  }
+
   /** Prints details to stderr, with `--verbose`. */
   detail(text: string): void {
     if (this.globals.verbose || this.globals.debug) this.progress.note(text)
@@ -454,8 +464,50 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return parse(input, all)
   }
 
+  /**
+   * True if `--if-exists` or `--if-not-exists` accepts the failure, which is then printed as a note. Ends the command
+   * if a missing target may only be hidden from this login.
+   */
+  protected async tolerates(failed: Failure): Promise<boolean> {
+    const flag = failed.kind === 'not-found' ? 'if-exists' : 'if-not-exists'
+    if (failed.isDefinite !== true || this.#flags?.[flag] !== true) return false
+    if (flag === 'if-exists' && this.commandWords[0] === 'proxmox') {
+      const {Visibility} = await import('../services/access/visibility.js')
+      const topic = this.commandWords.slice(1, -1).join(' ')
+      await this.unwrap((await this.use(Visibility)).confirmAbsence(failed, topic))
+    }
+
+    this.note(`${failed.message}; nothing to do`)
+    return true
+  }
+
+  /** With `--if-exists`, omits the names of absent targets, so that the others are still deleted. */
+  protected async withoutAbsent<T>(
+    names: readonly string[],
+    find: (name: string) => Promise<Result<T, Failure>> | ResultAsync<T, Failure>,
+  ): Promise<readonly string[]> {
+    // A single absent target ends the command, with the result of `#runRepeatably`.
+    if (this.#flags?.['if-exists'] !== true || names.length === 1) return names
+    const remaining: string[] = []
+    for (const name of names) {
+      const found = await find(name)
+      if (found.isOk() || !(await this.tolerates(found.error))) remaining.push(name)
+    }
+
+    return remaining
+  }
+
+  async #runRepeatably(): Promise<R> {
+    try {
+      return await this.run()
+    } catch (error) {
+      if (!(error instanceof CommandError) || !(await this.tolerates(error.failure))) throw error
+      return this.present({changed: false} as R, {text: '', rows: []})
+    }
+  }
+
   async #runOrStop(): Promise<R> {
-    const work = this.run()
+    const work = this.#runRepeatably()
     const first = await this.interruption.orStopped(work)
     if (first !== 'grace-over') return first
     work.catch(() => {})

@@ -16,6 +16,7 @@ import type {WaitFlagValues} from './terminal/wait-options.js'
 export interface ChangeFlags extends WaitFlagValues {
   readonly wait?: boolean
   readonly yes?: boolean
+  readonly 'if-exists'?: boolean
   readonly 'dry-run'?: boolean
   readonly 'print-native'?: boolean
   readonly 'warnings-as-errors'?: boolean
@@ -217,7 +218,15 @@ class Change<T, P extends object, D extends TaskResult> {
     command.progress.stop()
     command.checkWarnings(flags, tasksOf([done]), done)
     await this.reportProblems([done])
-    return command.present(done, {text: text.done(done), ...defined({nameKey: text.nameKey})})
+    return command.present(done, {text: this.output([text.done(done)], [done]), ...defined({nameKey: text.nameKey})})
+  }
+
+  /** The text for stdout. With `--no-wait` it has only task IDs, for `task wait $(…)`, and other lines go to stderr. */
+  private output(lines: readonly string[], done: readonly D[]): string {
+    if (this.flags.wait !== false) return lines.join('\n')
+    const upids = done.flatMap(({upid}) => upid ?? [])
+    for (const line of lines) if (!upids.includes(line)) this.command.remark(line)
+    return upids.join('\n')
   }
 
   private async makeAll(): Promise<object> {
@@ -272,7 +281,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const lines = done.map((outcome) => (outcome.ok ? text.done(outcome.value) : failedText(outcome)))
     const last = text.summary?.(resultsOf(done, requested), started.length)
     const shown = showResults(command, done, requested, {
-      text: requested === 0 ? '' : [...lines, last ?? []].flat().join('\n'),
+      text: requested === 0 ? '' : this.output([...lines, last ?? []].flat(), values),
       ...defined({nameKey: text.nameKey}),
     })
     await this.reportProblems(values)

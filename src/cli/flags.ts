@@ -146,6 +146,19 @@ export const duplicateFlag = {
   }),
 }
 
+/** Flag of commands that delete. A skipped change would also skip `--apply`. */
+export const ifExistsFlag = {
+  'if-exists': Flags.boolean({description: 'Succeed if there is nothing to delete.', exclusive: ['apply']}),
+}
+
+/** Flag of commands that create something other than a guest. A skipped change would also skip `--apply` and `--role`. */
+export const keepExistingFlag = {
+  'if-not-exists': Flags.boolean({
+    description: 'Succeed without a change if the name already exists. Settings are not compared.',
+    exclusive: ['apply', 'role'],
+  }),
+}
+
 /** Flag of commands that create a guest. */
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({

@@ -155,6 +155,7 @@ export function setCurrentContext(
 export function unknownContext(name: string, known: readonly string[]): Failure {
   const near = closest(name, known)
   return failure('not-found', `context "${name}" not found`, {
+    isDefinite: true,
     hint: near === undefined ? 'see: homelab context list' : `did you mean ${near}? see: homelab context list`,
     details: {contexts: known},
   })
@@ -162,6 +163,7 @@ export function unknownContext(name: string, known: readonly string[]): Failure 
 
 function alreadyExists(name: string, file: string): Failure {
   return failure('already-exists', `context "${name}" already exists in ${file}`, {
+    isDefinite: true,
     hint: 'choose another name, or use --replace',
   })
 }

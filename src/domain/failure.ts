@@ -13,6 +13,11 @@ export interface Failure {
   readonly upid?: string
   /** The last lines of the failed task's log. */
   readonly taskLog?: readonly string[]
+  /**
+   * Set on `not-found` and `already-exists` if a complete list was searched for the target itself. Only these failures
+   * satisfy `--if-exists` and `--if-not-exists`.
+   */
+  readonly isDefinite?: boolean
   /** Facts for scripts: camelCase keys, plain JSON values. */
   readonly details?: Readonly<Record<string, unknown>>
 }

@@ -78,7 +78,9 @@ for (const pveVersion of RELEASES) {
       expect(onlyGets()).to.equal(true)
       expect((await backup('run', 'git', '--notes', '{{nonsense}}')).exitCode).to.equal(2)
       expect((await backup('run', 'nobody')).exitCode).to.equal(5)
-      expect((await backup('run', '-l', 'tag=nothing', '--storage', 'nas')).stderr).to.equal('no guests found\n')
+      expect((await backup('run', '-l', 'tag=nothing', '--storage', 'nas')).stderr).to.contain(
+        'no guest matches tag=nothing',
+      )
     })
 
     it('distinguishes a disabled storage from a missing one', async () => {

@@ -153,7 +153,7 @@ describe('waiting', () => {
     ).to.have.length(2)
     const upids = stdout.match(/UPID:[^\s']+/g) ?? []
     expect((await cluster.run(['proxmox', 'task', 'stop', ...upids])).exitCode).to.equal(0)
-    expect((await cluster.run([...backups, '--no-wait'])).stdout).to.match(/^2 started, 0 failed$/m)
+    expect((await cluster.run([...backups, '--no-wait'])).stderr).to.match(/^2 started, 0 failed$/m)
   })
 
   it('130: Ctrl-C stops waiting, not the task', async () => {

@@ -114,23 +114,25 @@ describe('power', () => {
 
   it('says that a selection is empty', async () => {
     const {exitCode, stdout, stderr} = await cluster.run(['proxmox', 'vm', 'stop', '-l', 'tag=nobody', '--yes'])
-    expect({exitCode, stdout, stderr}).to.deep.equal({exitCode: 0, stdout: '', stderr: 'no VMs found\n'})
+    expect({exitCode, stdout}).to.deep.equal({exitCode: 5, stdout: ''})
+    expect(stderr).to.contain('no VM matches tag=nobody')
     const renamed = await cluster.run(['proxmox', 'vm', 'tag', 'rename', 'nobody', 'else'])
-    expect(renamed.stdout + renamed.stderr).to.equal('no VM has the tag nobody\n')
+    expect(renamed.stdout + renamed.stderr).to.contain('no VM matches tag=nobody')
   })
 
   it('--no-wait lists the running tasks of several guests', async () => {
     const argv = ['proxmox', 'vm', 'stop', 'db', 'git', 'scratch', '--no-wait']
     const {exitCode, stdout, stderr} = await cluster.run(argv)
     expect(exitCode).to.equal(0)
-    const [db = '', git = '', scratch, summary, ...rest] = stdout.split('\n')
+    const [db = '', git = '', ...rest] = stdout.split('\n')
     expect([db, git].every((line) => line.startsWith('UPID:'))).to.equal(true)
-    expect([scratch, summary, ...rest]).to.deep.equal([
+    expect(rest).to.deep.equal([''])
+    expect(stderr.split('\n')).to.deep.equal([
+      `to wait for these tasks: homelab proxmox task wait ${shellWord(db)} ${shellWord(git)}`,
       'scratch (VM 103) on pve2 is already stopped',
       '2 started in the background, 0 stopped, 1 unchanged, 0 failed',
       '',
     ])
-    expect(stderr).to.equal(`to wait for these tasks: homelab proxmox task wait ${shellWord(db)} ${shellWord(git)}\n`)
     const {result} = await run('vm', 'start', 'db', 'git', '--no-wait')
     expect(result.summary).to.deep.equal({ok: 2, failed: 0})
   })

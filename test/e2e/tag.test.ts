@@ -70,8 +70,8 @@ for (const pveVersion of RELEASES) {
         expect((await run('list')).result.some(({tag}: {tag: string}) => tag === 'a')).to.equal(false)
         expect(await tags()).to.deep.equal(['b'])
         const none = await cluster.run(['proxmox', noun, 'tag', 'rename', 'a', 'b'])
-        expect(none.exitCode).to.equal(0)
-        expect(none.stderr).to.contain('has the tag a')
+        expect(none.exitCode).to.equal(5)
+        expect(none.stderr).to.contain('matches tag=a')
       })
 
       it('plans without changing anything', async () => {

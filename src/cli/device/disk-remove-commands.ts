@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 import {guestLabel} from '../../domain/guest.js'
 import type {DevicePreview} from '../../services/device/change.js'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
-import {confirmFlags, textFlag} from '../flags.js'
+import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
 import {diskText} from './change-text.js'
 import {DiskReleaseService} from '../../services/device/remove-disk.js'
 
@@ -24,7 +24,7 @@ export abstract class GuestDiskDetachCommand extends DeviceChangeCommand<DiskArg
 /** Removes a disk and its data. */
 export abstract class GuestDiskRemoveCommand extends DeviceChangeCommand<DiskArgs> {
   static override args = {name: guestArg, disk: diskArg}
-  static override flags = {...deviceFlags, ...confirmFlags}
+  static override flags = {...deviceFlags, ...ifExistsFlag, ...confirmFlags}
 
   protected plan({disk, name}: DiskArgs) {
     return this.use(DiskReleaseService).then((disks) => disks.remove(this.guestType, name, disk))

@@ -9,7 +9,7 @@ import {NicService, type NicChanges} from '../../services/device/nics.js'
 
 import type {GuestNic} from '../../domain/device/nics.js'
 import type {Column} from '../output/columns.js'
-import {confirmFlags, textFlag} from '../flags.js'
+import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
 
 const nicArg = Args.string({
   description: 'Network interface name in the guest configuration, e.g. net0.',
@@ -41,7 +41,7 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
 /** Removes a NIC. */
 export abstract class GuestNicRemoveCommand extends DeviceChangeCommand<NicArgs> {
   static override args = {name: guestArg, nic: nicArg}
-  static override flags = {...deviceFlags, ...confirmFlags}
+  static override flags = {...deviceFlags, ...ifExistsFlag, ...confirmFlags}
 
   protected plan({name, nic}: NicArgs) {
     return this.use(NicService).then((nics) => nics.remove(this.guestType, name, nic))

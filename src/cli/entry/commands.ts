@@ -16,7 +16,7 @@ import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
 import type {Plan} from '../../services/operation/plan.js'
-import {confirmFlags, dryRunFlag} from '../flags.js'
+import {ifExistsFlag, keepExistingFlag, confirmFlags, dryRunFlag} from '../flags.js'
 import {fieldFlags, ownerFlags} from './flags.js'
 import {ListCommand} from '../list-command.js'
 import {asTime} from '../output/human.js'
@@ -229,6 +229,7 @@ export function createOf(kind: EntryKind) {
     static override args = kind.isNumbered === true ? parentArg(kind) : idArg(kind)
     static override flags: Interfaces.FlagInput = {
       ...fieldFlags(kind, true),
+      ...(kind.isNumbered !== true && keepExistingFlag),
       ...flagsOf(kind),
       ...applyFlags(kind),
       ...dryRunFlag,
@@ -290,7 +291,13 @@ export function deleteOf(kind: EntryKind) {
     static override summary = `${verb} ${article(kind.noun)}${parentPhrase('from', kind)}.`
     static override examples = [`<%= config.bin %> <%= command.id %>${idExample(kind)} --yes`]
     static override args = idArg(kind)
-    static override flags = {...confirmFlags, ...flagsOf(kind), ...applyFlags(kind), ...dryRunFlag}
+    static override flags = {
+      ...confirmFlags,
+      ...(kind.isNumbered !== true && ifExistsFlag),
+      ...flagsOf(kind),
+      ...applyFlags(kind),
+      ...dryRunFlag,
+    }
     protected readonly kind = kind
 
     override async run(): Promise<object> {

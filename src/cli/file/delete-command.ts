@@ -6,7 +6,7 @@ import {VolumeFileService, type DeletedFile, type FilePreview} from '../../servi
 import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges} from '../change.js'
-import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
+import {ifExistsFlag, confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {contentOf, placeFlags} from './flags.js'
 import {fileArg} from './show-command.js'
@@ -14,6 +14,7 @@ import {fileArg} from './show-command.js'
 const deleteFlags = {
   ...placeFlags,
   force: Flags.boolean({description: 'Delete the file even if a VM uses it.'}),
+  ...ifExistsFlag,
   ...confirmFlags,
   ...dryRunFlag,
   ...waitFlags,
@@ -38,7 +39,7 @@ export abstract class FileDeleteCommand extends BaseCommand {
     return runChanges(
       this,
       {
-        targets,
+        targets: await this.withoutAbsent(targets, (name) => this.plan(service, name, flags)),
         several,
         nameOf: String,
         plan: (name) => this.plan(service, name, flags),

@@ -70,10 +70,6 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
     return (await this.use(TagService)).plan(guest, this.#edit)
   }
 
-  protected override noneFound(): string {
-    return this.#kind === 'rename' ? `no ${guestNoun(this.guestType)} has the tag ${this.words[0]}` : super.noneFound()
-  }
-
   protected override planned(guest: Guest, preview: ConfigPreview): string {
     return plannedSentence(guest, preview, this.verb)
   }

@@ -74,17 +74,10 @@ export abstract class GuestActionCommand<
     const {names, words = [], flags} = await this.resolveArguments(read)
     this.words = words
     const selection = isSelection(flags)
-    const selected = await this.unwrap(
-      (await this.use(GuestService)).select(this.selectedType, {
-        names,
-        selectors: flags.selector ?? [],
-        all: flags.all,
-        templates: this.withTemplates,
-      }),
-    )
+    const selected = await this.select(names, flags)
     const guests = await this.narrow(selected, flags)
     const several = selection || names.length > 1 || guests.length !== selected.length
-    if (guests.length === 0) this.note(this.noneFound())
+    if (guests.length === 0) this.note(`no ${guestNoun(this.selectedType)}s found`)
     await this.prepare(guests, flags)
     return runChanges<Guest, Preview, Change>(
       this,
@@ -120,6 +113,19 @@ export abstract class GuestActionCommand<
     )
   }
 
+  /** Finds the guests. A selector that matches none ends the command, except with `--if-exists`. */
+  protected async select(names: readonly string[], flags: Flags): Promise<readonly Guest[]> {
+    return this.unwrap(
+      (await this.use(GuestService)).select(this.selectedType, {
+        names,
+        selectors: flags.selector ?? [],
+        all: flags.all,
+        templates: this.withTemplates,
+        allowEmpty: flags['if-exists'] === true,
+      }),
+    )
+  }
+
   /** Separates names of guests from other arguments. May also change the selection. */
   protected read(words: readonly string[], flags: Flags): ReadWords<Flags> {
     return {names: words, flags}
@@ -137,11 +143,6 @@ export abstract class GuestActionCommand<
 
   /** Reads what all plans need, and checks the flags. Sends only GET requests. */
   protected async prepare(_guests: readonly Guest[], _flags: Flags): Promise<void> {}
-
-  /** The message if no guest was selected. */
-  protected noneFound(): string {
-    return `no ${guestNoun(this.selectedType)}s found`
-  }
 
   /** Groups of guests that are changed at the same time, in their order. Default: one group. */
   protected async stages(guests: readonly Guest[], _flags: Flags): Promise<Stage<Guest, Change>[]> {

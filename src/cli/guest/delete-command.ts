@@ -4,9 +4,15 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
-import type {GuestChange} from '../../services/lookup/guests.js'
-import {durationFlag, nativeFlag} from '../flags.js'
-import {GuestActionCommand, guestActionFlags, type GuestActionFlags, type GuestPlan} from './action-command.js'
+import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
+import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
+import {
+  isSelection,
+  GuestActionCommand,
+  guestActionFlags,
+  type GuestActionFlags,
+  type GuestPlan,
+} from './action-command.js'
 
 export interface DeleteFlags extends GuestActionFlags {
   readonly force: boolean
@@ -22,12 +28,13 @@ export interface DeleteFlags extends GuestActionFlags {
 export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags, GuestChange, DeletionPreview> {
   static override flags = {
     ...guestActionFlags,
+    ...ifExistsFlag,
     ...nativeFlag,
     'older-than': durationFlag({
       description:
         'Delete only guests older than this duration, e.g. 2h. --older-than skips guests not created by homelab, because their age is unknown.',
     }),
-    force: Flags.boolean({description: 'Stop running guests before deleting them.'}),
+    force: Flags.boolean({description: 'Wait for a running backup, and stop running guests before deleting them.'}),
     purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),
     'unreferenced-disks': Flags.boolean({
       description: "Also delete disks that carry the guest's VMID but are not listed in its configuration.",
@@ -38,6 +45,16 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
   protected readonly past = 'deleted'
   protected override readonly ask = 'always'
   #jobs: GuestJobs = {backups: undefined, replications: undefined}
+
+  protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
+    const [first] = names
+    if (flags['if-exists'] !== true || first === undefined || isSelection(flags)) return super.select(names, flags)
+    const guests = await this.use(GuestService)
+    const find = (name: string) => guests.findForDeletion(this.guestType, name)
+    if (names.length === 1) return [await this.unwrap(find(first))]
+    const remaining = await this.withoutAbsent(names, find)
+    return remaining.length === 0 ? [] : super.select(remaining, flags)
+  }
 
   protected override async narrow(guests: readonly Guest[], flags: DeleteFlags): Promise<readonly Guest[]> {
     const age = flags['older-than']

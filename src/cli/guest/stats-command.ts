@@ -16,7 +16,7 @@ export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> 
   protected async source(names: readonly string[], flags: Record<string, unknown>) {
     const {all = false, selector: selectors = []} = flags as {all?: boolean; selector?: string[]}
     const guests = await this.unwrap(
-      (await this.use(GuestService)).select(this.guestType, {names: [...names], selectors, all}),
+      (await this.use(GuestService)).select(this.guestType, {names: [...names], selectors, all, allowEmpty: true}),
     )
     const service = await this.use(StatsService)
     const source: StatsSource<Guest, GuestStats> = {

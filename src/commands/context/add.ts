@@ -3,7 +3,7 @@ import {Args, Flags} from '@oclif/core'
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import type {ContextRow} from '../../cli/context/fields.js'
 import {loginFlags} from '../../cli/context/login-flags.js'
-import {textFlag} from '../../cli/flags.js'
+import {keepExistingFlag, textFlag} from '../../cli/flags.js'
 
 export default class ContextAdd extends ConfigurationCommand<ContextRow> {
   static override args = {name: Args.string({description: 'Context name.', required: true})}
@@ -26,6 +26,7 @@ export default class ContextAdd extends ConfigurationCommand<ContextRow> {
       helpValue: 'AA:BB:…',
     }),
     'ca-file': textFlag('Verify the server with this CA certificate (PEM).', 'FILE'),
+    ...keepExistingFlag,
     ...loginFlags,
     use: Flags.boolean({
       description: 'Make the new cluster connection the current context, even if another context is current.',

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
-import {confirmFlags} from '../../cli/flags.js'
+import {ifExistsFlag, confirmFlags} from '../../cli/flags.js'
 
 export default class ContextRemove extends ConfigurationCommand<{name: string; removed: boolean}> {
   static override hiddenAliases = ['context:rm']
@@ -9,7 +9,7 @@ export default class ContextRemove extends ConfigurationCommand<{name: string; r
   static override description =
     'Removes the context (saved cluster connection) and its stored secret from your configuration. Nothing on the cluster is changed.'
   static override examples = ['<%= config.bin %> <%= command.id %> lab --yes']
-  static override flags = confirmFlags
+  static override flags = {...confirmFlags, ...ifExistsFlag}
   static override summary = 'Remove a context.'
 
   override async run(): Promise<{name: string; removed: boolean}> {

@@ -12,6 +12,8 @@ export interface DeletedVolume {
 
 /** All facts that decide whether a guest may be deleted. */
 export interface DeletionFacts {
+  /** True if a backup task may hold the guest's lock. Without one, the lock is stale. */
+  readonly isBackupRunning?: boolean
   readonly guest: Guest
   readonly config: Readonly<Record<string, unknown>>
   /** Current status: `running`, `stopped`, … */
@@ -74,7 +76,8 @@ export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failur
     })
   }
 
-  if (config['lock'] !== undefined) {
+  const waitsForBackup = request.stopFirst && config['lock'] === 'backup' && facts.isBackupRunning === true
+  if (config['lock'] !== undefined && !waitsForBackup) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
       hint: `To see running tasks: homelab proxmox task list; to remove a stale lock: "${guest.type === 'qemu' ? 'qm' : 'pct'} unlock ${vmid}" on ${node}`,
       details: {...details, reason: 'guest-locked', lock: String(config['lock'])},

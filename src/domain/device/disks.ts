@@ -108,6 +108,7 @@ export function requireDisk(guest: Guest, settings: GuestSettings, key: string):
   const keys = disksOf(guest.type, settings).map((disk) => disk.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no disk "${key}"`, {
+    isDefinite: true,
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}It has: ${keys.join(', ') || 'none'}`,
     details: {disk: key, disks: keys},
   })

@@ -108,6 +108,7 @@ export function requireNic(guest: Guest, settings: GuestSettings, key: string): 
   const keys = nicsOf(guest.type, settings).map((nic) => nic.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no NIC "${key}"`, {
+    isDefinite: true,
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}It has: ${keys.join(', ') || 'none'}`,
     details: {nic: key, nics: keys},
   })

@@ -70,6 +70,7 @@ export class GrantService extends Service {
       const found = all.find((existing) => isSame(existing, grant))
       return found === undefined
         ? fail('not-found', `${grant.type} ${grant.subject} does not have the role ${grant.role} on ${grant.path}`, {
+            isDefinite: true,
             hint: 'See: homelab proxmox acl list',
           })
         : this.plan({...found, action: 'remove', changed: true})

@@ -1,8 +1,37 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
-import {failure, type Failure} from '../../domain/failure.js'
+import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
+
+const GUESTS = {path: '/vms', privilege: 'VM.Audit'}
+const STORAGES = {path: '/storage', privilege: 'Datastore.Audit'}
+const ACCOUNTS = {path: '/access/groups', privilege: 'Sys.Audit'}
+const NETWORKS = {path: '/sdn', privilege: 'SDN.Audit'}
+const MAPPINGS = {path: '/mapping', privilege: 'Mapping.Audit'}
+
+/** Command topics whose lists Proxmox VE filters silently, with the privilege that shows everything. */
+const FILTERED_LISTS: Readonly<Record<string, {readonly path: string; readonly privilege: string}>> = {
+  vm: GUESTS,
+  lxc: GUESTS,
+  replication: GUESTS,
+  storage: STORAGES,
+  iso: STORAGES,
+  image: STORAGES,
+  template: STORAGES,
+  backup: {path: '/storage', privilege: 'Datastore.Allocate'},
+  user: ACCOUNTS,
+  group: ACCOUNTS,
+  acl: {path: '/access', privilege: 'Sys.Audit'},
+  pool: {path: '/pool', privilege: 'Pool.Audit'},
+  network: NETWORKS,
+  'sdn zone': NETWORKS,
+  'sdn vnet': NETWORKS,
+  'sdn subnet': NETWORKS,
+  'mapping dir': MAPPINGS,
+  'mapping pci': MAPPINGS,
+  'mapping usb': MAPPINGS,
+}
 
 /**
  * Explains missing guests. Proxmox VE hides everything that a login may not see, so "not found" can mean missing
@@ -18,6 +47,21 @@ export class Visibility extends Service {
       .permissions()
       .orElse(() => okAsync({'/': {}}))
       .andThen((paths) => errAsync(Object.keys(paths).length > 0 ? missing : noPermissions(missing)))
+  }
+
+  /** Fails with `permission` if what is missing from the list of a topic, e.g. `sdn zone`, may only be hidden. */
+  confirmAbsence(missing: Failure, topic: string): ResultAsync<void, Failure> {
+    const needed = FILTERED_LISTS[topic]
+    if (needed === undefined) return okAsync(undefined)
+    const {path, privilege} = needed
+    return this.access.permissions(path).andThen((paths) => {
+      const held = paths[path] as Record<string, unknown> | undefined
+      // The value is 1 if the privilege propagates to the paths below.
+      if (Number(held?.[privilege]) === 1) return okAsync(undefined)
+      return failAsync('permission', `${missing.message}, but it may be hidden from this login`, {
+        hint: `--if-exists needs the privilege ${privilege} on ${path}`,
+      })
+    })
   }
 
   /** Remark about an empty list, if the login may not see any guests; otherwise undefined. */

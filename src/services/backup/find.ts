@@ -281,6 +281,7 @@ function noGuest(name: string): Failure {
 
 function noVolume(volume: string): Failure {
   return failure('not-found', `backup "${volume}" not found`, {
+    isDefinite: true,
     hint: 'To list all backups: homelab proxmox backup list',
     details: {volume},
   })

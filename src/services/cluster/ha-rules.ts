@@ -78,6 +78,15 @@ export class HaRuleService extends Service {
     const targets = {names: request.guests, selectors: [], all: false}
     const gate = kind === 'nodes' ? okAsync(undefined) : this.releases.require(`Keeping guests ${kind}`, '9.0')
     return gate
+      .andThen(() => this.list())
+      .andThen((rules) =>
+        rules.some((rule) => rule.name === name)
+          ? failAsync('already-exists', `HA rule "${name}" already exists`, {
+              isDefinite: true,
+              hint: 'See: homelab proxmox ha rule list',
+            })
+          : okAsync(undefined),
+      )
       .andThen(() => this.pve.service(GuestService).select(undefined, targets))
       .andThen((guests) => ResultAsync.combine([okAsync(guests), this.ha.members(), this.hasRules()] as const))
       .andThen(([guests, members, hasRules]) => {
@@ -104,7 +113,10 @@ export class HaRuleService extends Service {
       ([rules, members, hasRules]) => {
         const rule = rules.find((candidate) => candidate.name === name)
         if (rule === undefined)
-          return failAsync('not-found', `HA rule "${name}" not found`, {hint: 'See: homelab proxmox ha rule list'})
+          return failAsync('not-found', `HA rule "${name}" not found`, {
+            isDefinite: true,
+            hint: 'See: homelab proxmox ha rule list',
+          })
         const change: HaRuleChange = {...rule, changed: true}
         return okAsync(
           makePlan<HaRuleChange, HaRuleChange>({

@@ -88,6 +88,7 @@ export class EntryService extends Service {
       if (all.isErr()) return err(all.error)
       if (all.value.some((entry) => entry.id === id || (kind.alias !== undefined && entry[kind.alias] === id)))
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
+          isDefinite: true,
           hint: `To change it: homelab proxmox ${kind.topic} set ${id}`,
           details: {id},
         })
@@ -179,6 +180,7 @@ export class EntryService extends Service {
         all.flatMap(({entry}) => entry.id ?? []),
       )
       return fail('not-found', `${kind.noun} "${id}" not found`, {
+        isDefinite: true,
         hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox ${kind.topic} list`,
         details: {id},
       })

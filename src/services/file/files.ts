@@ -86,10 +86,11 @@ export class VolumeFileService extends Service {
 
     const listed = await this.list(content, {...request, storage: request.storage ?? named?.storage})
     if (listed.isErr()) return err(listed.error)
-    const {files, unread} = listed.value
+    const {files, unread, unseen} = listed.value
     const [only, another] = findFilesByName(files, desired)
     if (only !== undefined && another === undefined) return ok(only)
-    if (only === undefined) return err(unread[0] ?? notFound(content, desired, files))
+    if (only === undefined)
+      return err(unread[0] ?? {...notFound(content, desired, files), isDefinite: unseen.length === 0})
     const found = findFilesByName(files, desired)
     return fail(
       'ambiguous-name',

@@ -15,7 +15,7 @@ import {JobRepository, type GuestJob} from '../../repositories/cluster/jobs.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {startTask} from '../operation/repeat.js'
-import type {WaitOptions} from '../operation/wait-options.js'
+import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {PowerService} from './power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
@@ -23,6 +23,9 @@ import {VolumeUseService} from './volume-use.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
+import {until} from '../../domain/time/until.js'
+
+const BACKUP_POLL_MS = 1000
 
 export interface DeletionOptions extends DeletionChecks {
   /** Also delete disks with the guest's VMID that are not in its configuration. */
@@ -77,7 +80,8 @@ export class DeleteService extends Service {
       const jobs = {backupJobs: naming(backups), replicationJobs: naming(replications)}
       const found = async (): Promise<Result<Plan<DeletionPreview, GuestChange>, Failure>> => {
         const linkedClones = guest.template ? await this.linkedClones(guest, disks) : []
-        const facts: DeletionFacts = {guest, config, status, linkedClones, ...jobs}
+        const isBackupRunning = options.stopFirst && (await this.isBackupRunning(guest, config['lock']))
+        const facts: DeletionFacts = {isBackupRunning, guest, config, status, linkedClones, ...jobs}
         const refusal = refusalOf(facts, options)
         if (refusal !== undefined) return err(refusal)
         const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : []
@@ -106,6 +110,11 @@ export class DeleteService extends Service {
     options: DeletionOptions,
     waitOptions: ApplyOptions,
   ): Promise<Result<GuestChange, Failure>> {
+    if (options.stopFirst) {
+      const waited = await this.waitForBackup(guest, waitOptions)
+      if (waited.isErr()) return err(waited.error)
+    }
+
     const other = await this.otherGuest(guest)
     if (other !== undefined) return err(other)
     if (options.stopFirst) {
@@ -119,6 +128,28 @@ export class DeleteService extends Service {
     if (waitOptions.detach === true) return ok({...changeOf(guest, guest.status, true), upid: sent.value})
     const report = await this.tasks.waitOk(sent.value, `deletion of ${guestLabel(guest)}`, waitOptions)
     return report.map((task) => ({...changeOf(guest, 'deleted', true), task}))
+  }
+
+  /** Any backup task on the node counts, because the task of a job for several guests has no VMID. */
+  private async isBackupRunning({node}: Guest, lock: unknown): Promise<boolean> {
+    if (lock !== 'backup') return false
+    const tasks = await this.taskList.list(node, {type: 'vzdump', limit: 200}).unwrapOr([])
+    return tasks.some(({state}) => state === 'running')
+  }
+
+  /** Waits for the lock instead of the task, because a backup job continues with other guests. */
+  private waitForBackup(guest: Guest, waitOptions: WaitOptions): Promise<Result<void, Failure>> {
+    const what = `the backup of ${guestLabel(guest)}`
+    return until<Result<void, Failure>>(
+      async () => {
+        const config = await followingMigration(this.cluster, guest, (there) => this.guests.config(there))
+        if (config.isErr()) return err(config.error)
+        if (config.value['lock'] !== 'backup') return ok(undefined)
+        waitOptions.onStep?.({text: `waiting for ${what}`})
+        return undefined
+      },
+      pollingOptions(waitOptions, this.pve.clock, BACKUP_POLL_MS, what),
+    )
   }
 
   /** Fails if the VMID was reused by another guest while the command waited for confirmation. */

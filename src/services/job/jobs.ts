@@ -246,6 +246,7 @@ export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJo
   if (job !== undefined) return ok(job)
   const ids = jobs.map((candidate) => candidate.id)
   return fail('not-found', `backup job "${id}" not found`, {
+    isDefinite: true,
     hint: `${didYouMean(id, ids)}To list them: homelab proxmox job list`,
     details: {id},
   })
@@ -269,6 +270,7 @@ function badId(id: string): Failure {
 
 function exists(id: string): Failure {
   return failure('already-exists', `backup job "${id}" already exists`, {
+    isDefinite: true,
     hint: `To change it: homelab proxmox job set ${shellWord(id)}`,
     details: {id},
   })

@@ -1,6 +1,6 @@
 import {err, ok, Result, type ResultAsync} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {failure, fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {
   topicOf,
   byVmid,
@@ -30,6 +30,8 @@ import {Service} from '../service.js'
 /** A choice of guests. Selectors and `--all` only include templates if `templates` is set. */
 export interface Targets extends GuestChoice {
   readonly templates?: boolean
+  /** Accept selectors that match no guest, instead of failing with `not-found`. */
+  readonly allowEmpty?: boolean
 }
 
 /**
@@ -77,6 +79,15 @@ export class GuestService extends Service {
     )
   }
 
+  /** Like `find`, but `not-found` is definite unless the name may belong to a guest of an offline node, or of the other type. */
+  findForDeletion(type: GuestType, nameOrId: string): ResultAsync<Guest, Failure> {
+    return this.cluster.current({type, names: [nameOrId]}).andThen(({guests}) => {
+      const mayBeNameless = vmidIn(nameOrId) === undefined && namelessHint(guests, type) !== undefined
+      const isDefinite = !mayBeNameless && findGuestsByName(guests, nameOrId).length === 0
+      return resolveGuest(guests, type, nameOrId).mapErr((failed) => ({...failed, isDefinite}))
+    })
+  }
+
   /** The guests that a command applies to, without duplicates. Selected guests are sorted by VMID. */
   select(type: GuestType | undefined, targets: Targets): ResultAsync<Guest[], Failure> {
     if (targets.names.length === 0 && targets.selectors.length === 0 && !targets.all) {
@@ -113,10 +124,20 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
     resolveGuest(guests, type, name).mapErr((failed) =>
       name === 'all' ? {...failed, hint: `To choose all ${guestNoun(type)}s: --all`} : failed,
     )
-  return Result.combine([Result.combine(targets.names.map(named)), selector]).map(([chosen, matches]) => {
+  return Result.combine([Result.combine(targets.names.map(named)), selector]).andThen(([chosen, matches]) => {
     const desired = (guest: Guest): boolean => targets.templates === true || !guest.template
     const selected = guests.filter((guest) => isOf(guest, type) && desired(guest) && matches(guest)).sort(byVmid)
-    return [...new Map([...chosen, ...selected].map((guest) => [guest.vmid, guest])).values()]
+    if (targets.selectors.length > 0 && selected.length === 0 && targets.allowEmpty !== true)
+      return err(noMatch(type, targets.selectors))
+    return ok([...new Map([...chosen, ...selected].map((guest) => [guest.vmid, guest])).values()])
+  })
+}
+
+/** The `not-found` failure for selectors that match no guest. */
+export function noMatch(type: GuestType | undefined, selectors: readonly string[]): Failure {
+  return failure('not-found', `no ${guestNoun(type)} matches ${selectors.join(',')}`, {
+    hint: `See: homelab proxmox ${topicOf(type ?? 'qemu')} list`,
+    details: {selectors},
   })
 }
 

@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -42,9 +42,13 @@ export interface SnapshotRequest {
   readonly ram: 'no' | 'possible' | 'required'
   /** True if `snapshot prune` may delete the snapshot. Default: if its name contains the date or time. */
   readonly automatic?: boolean
+  /** Accept a complete snapshot with this name, and change nothing. */
+  readonly keepExisting?: boolean
 }
 
 export interface SnapshotPreview {
+  /** Present if an existing snapshot is kept. */
+  readonly changed?: false
   readonly snapshot: string
   readonly ram: boolean
   readonly automatic: boolean
@@ -76,6 +80,9 @@ export class SnapshotCreateService extends Service {
     return snapshotName(request.name, listed, now).asyncAndThen((name) =>
       readSnapshotState(this.pve, listed).andThen((look) => {
         const {config, guest, status} = look
+        const existing = look.set.snapshots.find((snapshot) => snapshot.name === name)
+        if (request.keepExisting === true && existing !== undefined && existing.snapState === undefined)
+          return ok(planToKeep(guest, status, existing))
         const noMemory = request.ram === 'no' ? undefined : memoryObstacle(guest, config, status)
         const ram = request.ram !== 'no' && noMemory === undefined
         const found = async (): Promise<Result<Plan<SnapshotPreview, CreatedSnapshot>, Failure>> => {
@@ -182,6 +189,15 @@ export class SnapshotCreateService extends Service {
         })
       : undefined
   }
+}
+
+function planToKeep(
+  guest: Guest,
+  status: string,
+  {automatic, name, ram}: Snapshot,
+): Plan<SnapshotPreview, CreatedSnapshot> {
+  const preview = {snapshot: name, ram, automatic, changed: false} as const
+  return makePlan({preview, changes: false, apply: () => okAsync({...changeOf(guest, status, false), ...preview})})
 }
 
 function nameTaken(guest: Guest, {snapshots}: SnapshotSet, name: string): Failure | undefined {

@@ -83,7 +83,7 @@ export class StorageRemovalService extends Service {
     const {cluster, definitions, jobs} = this
     return ResultAsync.combine([definitions.list(), cluster.resources()] as const).andThen(([all, resources]) => {
       const named = definitionOf(name, all)
-      if (named.isErr()) return errAsync(named.error)
+      if (named.isErr()) return errAsync<StorageRemoval, Failure>({...named.error, isDefinite: true})
       const definition = named.value
       const found = Promise.all([
         this.volumes(definition, resources, bounds),

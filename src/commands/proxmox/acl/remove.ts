@@ -1,5 +1,5 @@
 import {GrantCommand} from '../../../cli/access/grant-command.js'
-import {confirmFlags} from '../../../cli/flags.js'
+import {ifExistsFlag, confirmFlags} from '../../../cli/flags.js'
 import type {Grant} from '../../../domain/access/grant.js'
 import {GrantService} from '../../../services/access/grants.js'
 
@@ -9,7 +9,7 @@ export default class AclRemove extends GrantCommand {
     '<%= config.bin %> <%= command.id %> / --role PVEAuditor --user ann@pve',
     '<%= config.bin %> <%= command.id %> web --role PVEVMUser --user ann@pve',
   ]
-  static override flags = {...GrantCommand.flags, ...confirmFlags}
+  static override flags = {...GrantCommand.flags, ...ifExistsFlag, ...confirmFlags}
   protected readonly action = 'remove'
 
   protected async plan(grant: Grant) {

@@ -1,7 +1,14 @@
 import {backupArg, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChanges} from '../../../cli/change.js'
-import {confirmFlags, dryRunFlag, parallelFlags, alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
+import {
+  ifExistsFlag,
+  confirmFlags,
+  dryRunFlag,
+  parallelFlags,
+  alwaysWaitFlags,
+  warningsFlag,
+} from '../../../cli/flags.js'
 import {asTime} from '../../../cli/output/human.js'
 import {ownerLabel, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
@@ -23,6 +30,7 @@ To delete backups according to a retention policy, use "backup prune".`
 
   static override flags = {
     ...backupNodeFlag,
+    ...ifExistsFlag,
     ...confirmFlags,
     ...dryRunFlag,
     ...alwaysWaitFlags,
@@ -35,8 +43,9 @@ To delete backups according to a retention policy, use "backup prune".`
     const inventory = await this.use(BackupInventoryService)
     const changes = await this.use(BackupChangeService)
     const found = new Map<string, Backup>()
-    for (const name of argv as string[]) {
-      const backup = await this.unwrap(inventory.find(name, defined({node: flags.node})))
+    const find = (name: string) => inventory.find(name, defined({node: flags.node}))
+    for (const name of await this.withoutAbsent(argv as string[], find)) {
+      const backup = await this.unwrap(find(name))
       found.set(`${backup.node} ${backup.volume}`, backup)
     }
 

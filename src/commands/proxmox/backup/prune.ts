@@ -18,7 +18,7 @@ import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
 import {BackupInventoryService, type Owner} from '../../../services/backup/find.js'
 import {BackupPruneService} from '../../../services/backup/prune.js'
-import {GuestService} from '../../../services/lookup/guests.js'
+import {noMatch, GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'
@@ -99,6 +99,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const inventory = await this.use(BackupInventoryService)
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names))
     const chosen = selectors === undefined ? [] : await this.unwrap(guests.list(undefined, selectors))
+    if (selectors !== undefined && chosen.length === 0) this.fail(noMatch(undefined, selectors))
     const all = [...named, ...chosen.map(({type, vmid}): Owner => ({vmid, type}))]
     return [...new Map(all.map((owner) => [owner.vmid, owner])).values()]
   }

@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {dryRunFlag, textFlag} from '../../../cli/flags.js'
+import {keepExistingFlag, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
@@ -58,6 +58,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     storage: Flags.string({description: 'Storage to write the backups to.', helpValue: 'STORAGE', required: true}),
     ...jobFlags,
     disable: Flags.boolean({description: 'Create the backup job in a disabled state.'}),
+    ...keepExistingFlag,
     ...dryRunFlag,
   }
 
@@ -78,6 +79,8 @@ The command warns you if a selected guest is on a node that cannot access the st
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(JobCreate)
+    if (flags['if-not-exists'] && flags.id === undefined)
+      this.fail('usage', '--if-not-exists needs --id', {hint: 'Name the job, e.g. --id nightly'})
     const request = this.unwrap(jobRequest(flags))
     const guests = argv as string[]
     const options = {...DEFAULTS, ...request, ...(guests.length > 0 && {guests}), enabled: !flags.disable}

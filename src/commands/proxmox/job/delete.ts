@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChanges} from '../../../cli/change.js'
-import {confirmFlags, dryRunFlag} from '../../../cli/flags.js'
+import {ifExistsFlag, confirmFlags, dryRunFlag} from '../../../cli/flags.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobDelete extends BaseCommand {
@@ -14,7 +14,7 @@ export default class JobDelete extends BaseCommand {
     '<%= config.bin %> <%= command.id %> nightly weekly --yes',
   ]
 
-  static override flags = {...confirmFlags, ...dryRunFlag}
+  static override flags = {...ifExistsFlag, ...confirmFlags, ...dryRunFlag}
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(JobDelete)
@@ -24,7 +24,7 @@ export default class JobDelete extends BaseCommand {
     return runChanges(
       this,
       {
-        targets,
+        targets: await this.withoutAbsent(targets, (id) => jobs.planDelete(id)),
         several,
         nameOf: String,
         plan: (id) => jobs.planDelete(id),

@@ -5,7 +5,7 @@ import {
   type GuestActionFlags,
   isSelection,
 } from '../../../cli/guest/action-command.js'
-import {nativeFlag, textFlag} from '../../../cli/flags.js'
+import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -17,6 +17,7 @@ interface CreateFlags extends GuestActionFlags {
   readonly name?: string
   readonly description?: string
   readonly ram: boolean
+  readonly 'if-not-exists'?: boolean
   readonly automatic?: boolean
 }
 
@@ -35,6 +36,7 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
   static override args = guestsAndSnapshot
   static override flags = {
     ...guestActionFlags,
+    ...keepExistingFlag,
     ...nativeFlag,
     name: textFlag('Name of the snapshot, e.g. nightly-{date}.', 'PATTERN'),
     description: Flags.string({
@@ -85,16 +87,19 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
       ...(description !== undefined && {description}),
       ram: ram ? (several ? 'possible' : 'required') : 'no',
       ...(automatic !== undefined && {automatic}),
+      keepExisting: flags['if-not-exists'] === true,
     } as const
     return (await this.use(SnapshotCreateService)).plan(guest, request, localClock(this.runtime))
   }
 
-  protected override planned(guest: Guest, {ram, snapshot}: SnapshotPreview): string {
+  protected override planned(guest: Guest, {changed, ram, snapshot}: SnapshotPreview): string {
+    if (changed === false) return `${guestLabel(guest)}: snapshot ${snapshot} already exists`
     return `would take snapshot ${snapshot} of ${guestLabel(guest)} on ${guest.node}${ram ? ', with its memory' : ''}`
   }
 
   protected override sentence(changed: CreatedSnapshot): string {
     if (changed.upid !== undefined) return changed.upid
+    if (!changed.changed) return `${guestLabel(changed)}: snapshot ${changed.snapshot} already exists`
     const warned = changed.task?.outcome === 'warnings' ? ` (${changed.task.exitStatus})` : ''
     return `${guestLabel(changed)}: snapshot ${changed.snapshot} taken${changed.ram ? ' with its memory' : ''}${warned}`
   }

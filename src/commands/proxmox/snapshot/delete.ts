@@ -1,5 +1,5 @@
 import {Flags} from '@oclif/core'
-import {nativeFlag} from '../../../cli/flags.js'
+import {ifExistsFlag, nativeFlag} from '../../../cli/flags.js'
 import {
   guestActionFlags,
   type GuestActionFlags,
@@ -28,6 +28,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
   ]
   static override flags = {
     ...guestActionFlags,
+    ...ifExistsFlag,
     ...nativeFlag,
     force: Flags.boolean({
       description: 'Remove the snapshot from the guest configuration even if the storage fails to delete its data.',
@@ -56,6 +57,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     flags: DeleteFlags,
   ): Promise<void> {
     await super.review(plans, flags)
+    if (flags['if-exists'] === true) return
     if (!isSelection(flags) || plans.some(({plan}) => plan.isErr() || plan.value.changes)) return
     this.fail('not-found', `none of these guests has a snapshot ${this.words.join(' or ')}`, {
       hint: 'See: homelab proxmox snapshot list',
@@ -65,7 +67,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
 
   protected async plan(guest: Guest, flags: DeleteFlags) {
     const service = await this.use(SnapshotDeleteService)
-    const whenMissing = isSelection(flags) ? 'ignore' : 'fail'
+    const whenMissing = isSelection(flags) || flags['if-exists'] === true ? 'ignore' : 'fail'
     return service.plan(guest, this.words, {force: flags.force, whenMissing})
   }
 }

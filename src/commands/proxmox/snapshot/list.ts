@@ -31,7 +31,12 @@ Table, JSON and CSV output have one row per snapshot, plus a row named "current"
     const names = argv as string[]
     const everywhere = names.length === 0 && flags.selector === undefined
     const chosen = await this.unwrap(
-      guests.select(undefined, {names, selectors: flags.selector ?? [], all: flags.all || everywhere}),
+      guests.select(undefined, {
+        names,
+        selectors: flags.selector ?? [],
+        all: flags.all || everywhere,
+        allowEmpty: true,
+      }),
     )
     const read = await (await this.use(SnapshotService)).ofMany(chosen, this.signal)
     const failures = read.flatMap((result): Failure[] => (result.ok ? [] : [result.error]))

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
-import {confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
+import {ifExistsFlag, confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
 import {counted} from '../../../domain/text/lines.js'
 import {StorageRemovalService, type RemovedStorage} from '../../../services/storage/remove.js'
 
@@ -20,6 +20,7 @@ Unless you pass --force, the command refuses to remove a storage that is in use.
   static override args = {storage: Args.string({description: 'Name of the storage.', required: true})}
   static override flags = {
     force: Flags.boolean({description: 'Remove the storage even if it is in use.'}),
+    ...ifExistsFlag,
     ...confirmFlags,
     ...dryRunFlag,
     parallel: parallelFlags.parallel,

@@ -21,6 +21,7 @@ export default class TemplateDelete extends FileDeleteCommand {
     const topic = topicOf(guest.type)
     return {
       ...failed,
+      isDefinite: false,
       message: `"${name}" is not a file, but a guest template: ${guestLabel(guest)}`,
       hint: `Delete it with: homelab proxmox ${topic} delete ${guest.vmid}`,
     }

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../../cli/base-command.js'
 import {runChange} from '../../../../cli/change.js'
-import {dryRunFlag} from '../../../../cli/flags.js'
+import {keepExistingFlag, dryRunFlag} from '../../../../cli/flags.js'
 import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
 const ONE = {exactlyOne: ['nodes', 'together', 'apart']}
@@ -35,6 +35,7 @@ export default class HaRuleCreate extends BaseCommand {
     apart: Flags.boolean({
       description: 'Keep the guests on different nodes. This type of HA rule requires Proxmox VE 9.',
     }),
+    ...keepExistingFlag,
     ...dryRunFlag,
   }
 

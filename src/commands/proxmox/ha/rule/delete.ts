@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../../cli/base-command.js'
 import {runChange} from '../../../../cli/change.js'
-import {confirmFlags, dryRunFlag} from '../../../../cli/flags.js'
+import {ifExistsFlag, confirmFlags, dryRunFlag} from '../../../../cli/flags.js'
 import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
 export default class HaRuleDelete extends BaseCommand {
@@ -9,7 +9,7 @@ export default class HaRuleDelete extends BaseCommand {
   static override description = 'Deleting an HA rule does not move any guests.'
   static override examples = ['<%= config.bin %> <%= command.id %> fast']
   static override args = {name: Args.string({description: 'Name of the HA rule.', required: true})}
-  static override flags = {...confirmFlags, ...dryRunFlag}
+  static override flags = {...ifExistsFlag, ...confirmFlags, ...dryRunFlag}
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(HaRuleDelete)

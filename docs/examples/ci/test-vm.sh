@@ -1,0 +1,20 @@
+#!/bin/sh
+# Creates a VM, takes a snapshot, runs a test in it, backs it up and deletes it.
+# You can run it again after a failed or cancelled run. The defaults fit the simulator.
+set -eu
+
+name=${VM_NAME:-ci-test} # a VM with this name is deleted
+template=${VM_TEMPLATE:-ubuntu-22.04}
+storage=${BACKUP_STORAGE:-nas}
+
+trap 'homelab proxmox vm delete "$name" --if-exists --force --yes' EXIT
+
+homelab proxmox vm create "$name" "$template" --tag ci --if-not-exists --start
+homelab proxmox vm wait "$name" --for ip4
+homelab proxmox snapshot create "$name" clean --if-not-exists
+
+# Replace this with your tests. `exec` passes standard input to the guest, and waits for its end.
+homelab proxmox vm exec "$name" -- hostname </dev/null
+
+task=$(homelab proxmox backup run "$name" --storage "$storage" --no-wait)
+homelab proxmox task wait "$task"

@@ -30,6 +30,11 @@ describe('logging in', () => {
       stdin: `${cluster.simulator.tokenSecret}\n`,
     })
 
+  it('wraps the text about an untrusted certificate, and shows it even with --quiet', async () => {
+    const {stderr} = await runCommand(login('--user', 'root@pam', '--quiet'), {terminalWidth: 80})
+    expect(stderr).to.contain('To compare the fingerprint, run on the node:\n  openssl x509')
+  })
+
   it('login tests the token, stores its secret separately, and never prints it', async () => {
     const outcome = await byToken()
     expect(outcome.stderr).to.equal('')

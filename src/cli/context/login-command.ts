@@ -11,6 +11,7 @@ import {ConfigurationCommand} from './configuration-command.js'
 import {loginFrom, wasTyped, type LoginFlagValues} from './login-flags.js'
 import {contextNameOf, decideTrust, endpointOf, provisionalContext} from './login.js'
 import {printable} from '../output/text-width.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 
 export interface LoggedIn {
   readonly context: string
@@ -140,7 +141,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
         fingerprint: flags.fingerprint,
         prompt: this.prompt,
         signal: this.signal,
-        show: (lines) => this.runtime.stderr.write(`${lines.map((line) => printable(line)).join('\n')}\n`),
+        show: (lines) => this.introduceQuestion(lines.map((line) => printable(line)).join('\n')),
       }),
     )
   }
@@ -151,8 +152,8 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (requested === false) return undefined
     if (requested === undefined) {
       if (!this.prompt.possible) return undefined
-      this.runtime.stderr.write(
-        'With an API token, no password is stored here, and you can revoke it at any time.\nThe token has all permissions of its user. To limit it, use --role ROLE.\n',
+      this.introduceQuestion(
+        'With an API token, no password is stored here, and you can revoke it at any time.\nThe token has all permissions of its user. To limit it, use --role ROLE.',
       )
       if (
         !(await this.unwrap(this.prompt.confirm('Create an API token?', '--create-token or --no-create-token', true)))
@@ -179,6 +180,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   async #learn(connection: Connection): Promise<void> {
     const learned = await connection.learnEndpoints()
     if (learned.isErr()) this.detail('cannot read the addresses of the other nodes; using only this one')
+  }
+
+  /** Prints what the user needs to answer the next question, even with `--quiet`. */
+  private introduceQuestion(text: string): void {
+    const {stderr} = this.runtime
+    stderr.write(`${wrapProse(text, terminalWidth(stderr))}\n`)
   }
 }
 

@@ -57,6 +57,9 @@ describe('a script', () => {
   for (const line of [
     'vm delete gone',
     'snapshot delete db gone',
+    'snapshot delete gone clean',
+    'backup delete gone@latest',
+    'backup delete db@2020-01-01',
     'pool delete gone',
     'user delete gone@pve',
     'job delete gone',
@@ -85,10 +88,22 @@ describe('a script', () => {
     expect((await run('vm delete gone --if-exists --yes')).exitCode).to.equal(4)
   })
 
+  it('needs only the privileges that list all backups to skip an absent one', async () => {
+    const exitCodeWith = async (guestPrivileges: object) => {
+      const held = {'/storage': {'Datastore.AllocateSpace': 1}, '/vms': guestPrivileges}
+      cluster.meddle = (request) => (request.path === '/access/permissions' ? answer(held) : undefined)
+      return (await run('backup delete gone@latest --if-exists --yes')).exitCode
+    }
+
+    expect(await exitCodeWith({'VM.Backup': 1})).to.equal(0)
+    expect(await exitCodeWith({'VM.Audit': 1})).to.equal(4)
+  })
+
   it('does not take a guest of an offline node for absent', async () => {
     const nameless = {id: 'qemu/900', type: 'qemu', vmid: 900, node: 'pve9', status: 'unknown'}
     cluster.meddle = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
-    expect((await run('vm delete gone --if-exists --yes')).exitCode).to.equal(5)
+    for (const line of ['vm delete gone', 'snapshot delete gone clean', 'backup delete gone@latest'])
+      expect((await run(`${line} --if-exists --yes`)).exitCode, line).to.equal(5)
   })
 
   it('waits for a running backup with delete --force, but not for a stale lock', async () => {

@@ -1,29 +1,39 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
+import {dictionary} from '../../domain/dictionary.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
 
-const GUESTS = {path: '/vms', privilege: 'VM.Audit'}
-const STORAGES = {path: '/storage', privilege: 'Datastore.Audit'}
-const ACCOUNTS = {path: '/access/groups', privilege: 'Sys.Audit'}
-const NETWORKS = {path: '/sdn', privilege: 'SDN.Audit'}
-const MAPPINGS = {path: '/mapping', privilege: 'Mapping.Audit'}
+interface Permission {
+  readonly path: string
+  readonly privilege: string
+}
 
-/** Command topics whose lists Proxmox VE filters silently, with the privilege that shows everything. */
-const FILTERED_LISTS: Readonly<Record<string, {readonly path: string; readonly privilege: string}>> = {
+const GUESTS = [{path: '/vms', privilege: 'VM.Audit'}]
+const STORAGES = [{path: '/storage', privilege: 'Datastore.Audit'}]
+const ACCOUNTS = [{path: '/access/groups', privilege: 'Sys.Audit'}]
+const NETWORKS = [{path: '/sdn', privilege: 'SDN.Audit'}]
+const MAPPINGS = [{path: '/mapping', privilege: 'Mapping.Audit'}]
+
+/** Command topics whose lists Proxmox VE filters silently, with the privileges that together show everything. */
+const FILTERED_LISTS: Readonly<Record<string, readonly Permission[]>> = dictionary({
   vm: GUESTS,
   lxc: GUESTS,
+  snapshot: GUESTS,
   replication: GUESTS,
   storage: STORAGES,
   iso: STORAGES,
   image: STORAGES,
   template: STORAGES,
-  backup: {path: '/storage', privilege: 'Datastore.Allocate'},
+  backup: [
+    {path: '/storage', privilege: 'Datastore.AllocateSpace'},
+    {path: '/vms', privilege: 'VM.Backup'},
+  ],
   user: ACCOUNTS,
   group: ACCOUNTS,
-  acl: {path: '/access', privilege: 'Sys.Audit'},
-  pool: {path: '/pool', privilege: 'Pool.Audit'},
+  acl: [{path: '/access', privilege: 'Sys.Audit'}],
+  pool: [{path: '/pool', privilege: 'Pool.Audit'}],
   network: NETWORKS,
   'sdn zone': NETWORKS,
   'sdn vnet': NETWORKS,
@@ -31,7 +41,7 @@ const FILTERED_LISTS: Readonly<Record<string, {readonly path: string; readonly p
   'mapping dir': MAPPINGS,
   'mapping pci': MAPPINGS,
   'mapping usb': MAPPINGS,
-}
+})
 
 /**
  * Explains missing guests. Proxmox VE hides everything that a login may not see, so "not found" can mean missing
@@ -51,9 +61,11 @@ export class Visibility extends Service {
 
   /** Fails with `permission` if what is missing from the list of a topic, e.g. `sdn zone`, may only be hidden. */
   confirmAbsence(missing: Failure, topic: string): ResultAsync<void, Failure> {
-    const needed = FILTERED_LISTS[topic]
-    if (needed === undefined) return okAsync(undefined)
-    const {path, privilege} = needed
+    const checks = (FILTERED_LISTS[topic] ?? []).map((needed) => this.requirePermission(needed, missing))
+    return ResultAsync.combine(checks).map(() => undefined)
+  }
+
+  private requirePermission({path, privilege}: Permission, missing: Failure): ResultAsync<void, Failure> {
     return this.access.permissions(path).andThen((paths) => {
       const held = paths[path] as Record<string, unknown> | undefined
       // The value is 1 if the privilege propagates to the paths below.

@@ -2,7 +2,6 @@ import type {VolumeFile} from '../../domain/file/file.js'
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
 import {
   newestFirst,
-  noBackup,
   parseBackupAddress,
   parseBackupVolume,
   pickBackup,
@@ -122,11 +121,14 @@ export class BackupInventoryService extends Service {
             : backups
         const owned = sameOwner(candidates, reference.guest)
         if (owned.isErr()) return err(owned.error)
-        if (candidates.length === 0)
-          return err(
-            unseen.length > 0 ? notFoundInListed(`a backup of ${reference.guest}`, unseen) : noBackup(reference.guest),
-          )
-        return pickBackup(candidates, reference)
+        if (candidates.length === 0 && unseen.length > 0)
+          return err(notFoundInListed(`a backup of ${reference.guest}`, unseen))
+        // Guests of an offline node may be listed without their names.
+        const mayBeNameless = owner.value === undefined && resources.guests.some(({name}) => name === undefined)
+        const isDefinite = unseen.length === 0 && !mayBeNameless
+        return pickBackup(candidates, reference).mapErr((failed) =>
+          failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
+        )
       })
     })
   }

@@ -80,7 +80,7 @@ export class GuestService extends Service {
   }
 
   /** Like `find`, but `not-found` is definite unless the name may belong to a guest of an offline node, or of the other type. */
-  findForDeletion(type: GuestType, nameOrId: string): ResultAsync<Guest, Failure> {
+  findForDeletion(type: GuestType | undefined, nameOrId: string): ResultAsync<Guest, Failure> {
     return this.cluster.current({type, names: [nameOrId]}).andThen(({guests}) => {
       const mayBeNameless = vmidIn(nameOrId) === undefined && namelessHint(guests, type) !== undefined
       const isDefinite = !mayBeNameless && findGuestsByName(guests, nameOrId).length === 0

@@ -8,6 +8,7 @@ import {
 } from '../../../cli/guest/action-command.js'
 import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
 import type {Guest} from '../../../domain/guest.js'
+import {GuestService} from '../../../services/lookup/guests.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
 
 interface DeleteFlags extends GuestActionFlags {
@@ -42,6 +43,14 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     const words = typed.slice(names.length)
     if (words.length > 0) return {names, words, flags}
     return this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
+  }
+
+  /** The snapshots of a deleted guest are gone too, so `--if-exists` accepts a missing guest. */
+  protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
+    const [name] = names
+    if (flags['if-exists'] !== true || name === undefined) return super.select(names, flags)
+    const guests = await this.use(GuestService)
+    return [await this.unwrap(guests.findForDeletion(undefined, name))]
   }
 
   protected override async prepare(_guests: readonly Guest[], flags: DeleteFlags): Promise<void> {

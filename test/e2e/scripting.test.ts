@@ -3,11 +3,11 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
-import {Config} from '@oclif/core'
 import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {HOMELAB} from '../helpers/program.js'
+import {configuration} from '../helpers/run-command.js'
 
 describe('a script', () => {
   let cluster: TestCluster
@@ -149,7 +149,7 @@ describe('the commands that create or delete', () => {
   ]
 
   it('have --if-not-exists or --if-exists', async () => {
-    const config = await Config.load(process.cwd())
+    const config = await configuration()
     expect(config.commands).not.to.have.length(0)
     for (const command of config.commands) {
       const {id} = command

@@ -157,7 +157,7 @@ async function sourcesFor(runtime: Runtime): Promise<Config> {
   }) as Config
 }
 
-const configuration = once(async () => {
+export const configuration = once(async () => {
   const plugin = await sources()
   const options = {pjson: plugin.pjson, plugins: new Map([[plugin.name, plugin]]), root: ROOT}
   const loaded = await Config.load(options as unknown as Interfaces.Options)

@@ -27,8 +27,8 @@ export const vzdumpRoutes: Routes = {
       if (options['vmid'] === undefined && options['all'] === undefined && pool === undefined) return 'OK'
     }
 
-    const {stop: _stop, quiet: _quiet, ...job} = options
-    return startBackup(call, job)
+    const {stop: _stop, ...job} = options
+    return startBackup(call, {...job, node: call.node})
   },
 
   [`GET ${PATH}/defaults`](call) {

@@ -1,4 +1,5 @@
-import {paramError, PveError} from '../kernel/pve-error.js'
+import {propertyObject} from '../config/sections.js'
+import {die, paramError, PveError} from '../kernel/pve-error.js'
 import {fromMaxfiles} from './retention.js'
 import {type KeepOptions, parseKeep} from './prune.js'
 
@@ -12,6 +13,9 @@ export type JobOptions = {readonly [option: string]: PropertyRecord[string]}
 const ROOT_ONLY = ['dumpdir', 'job-id', 'script', 'tmpdir']
 const SYSTEM_WIDE = ['bwlimit', 'ionice', 'performance']
 const LISTS = new Set(['exclude', 'mailto', 'vmid'])
+/** Options that are returned as objects. */
+const OBJECTS = ['fleecing', 'performance', 'prune-backups']
+const BOOLEANS = ['enabled', 'keep-all']
 const SELECTIONS = ['all', 'exclude', 'pool', 'vmid'] as const
 
 /** Checks that the caller may set the options: some need root, others privileges on the node or the storage. */
@@ -80,6 +84,17 @@ export function jobOptions(params: Params, isNumber: (option: string) => boolean
   return options
 }
 
+/** Converts the property strings among a job's options to objects, as the API returns them. */
+export function withObjects(options: PropertyRecord): PropertyRecord {
+  const result: {[option: string]: PropertyRecord[string]} = {...options}
+  for (const option of OBJECTS) {
+    const value = result[option]
+    if (typeof value === 'string') result[option] = propertyObject(value, {defaultKey: 'enabled', booleans: BOOLEANS})
+  }
+
+  return result
+}
+
 /** Applies changes to the options of a job. A new kind of selection replaces the old one. */
 export function mergeJobOptions(old: JobOptions, changes: JobOptions, remove: readonly string[]): JobOptions {
   const merged: {[option: string]: PropertyRecord[string]} = {...old}
@@ -103,7 +118,11 @@ export function idsIn(value: unknown): readonly number[] {
 
 /** VMIDs of the guests that a job selects, on one node or on all, including guests that do not exist. VMIDs of a list keep their order. */
 export function selectedVmids(world: World, options: JobOptions, node?: string): readonly number[] {
-  if (options['vmid'] !== undefined) return [...new Set(idsIn(options['vmid']))]
+  if (options['vmid'] !== undefined) {
+    const listed = [...new Set(idsIn(options['vmid']))]
+    return listed.filter((vmid) => node === undefined || (world.store.of('guests').get(vmid)?.node ?? node) === node)
+  }
+
   const excluded = new Set(idsIn(options['exclude']))
   const pool = options['pool'] === undefined ? undefined : new Set(poolMembers(world, String(options['pool'])))
   return [...world.store.of('guests').values()]
@@ -113,8 +132,9 @@ export function selectedVmids(world: World, options: JobOptions, node?: string):
     .sort((a, b) => a - b)
 }
 
-/** VMIDs of the guests in a pool and its nested pools. */
+/** VMIDs of the guests in a pool and its nested pools. @throws PveError 500 if the pool does not exist */
 function poolMembers(world: World, poolid: string): readonly number[] {
+  if (!world.store.of('pools').has(poolid)) die(`pool '${poolid}' does not exist`)
   return [...world.store.of('pools').values()]
     .filter((pool) => pool.poolid === poolid || pool.poolid.startsWith(`${poolid}/`))
     .flatMap(({vms}) => vms)

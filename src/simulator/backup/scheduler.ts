@@ -8,7 +8,7 @@ import type {World} from '../kernel/world.js'
 /** How often the nodes check whether a job is due. */
 const ROUND_SECONDS = 60
 /** Options of a planned job that are not options of the backup itself. */
-const PLANNING = new Set(['comment', 'enabled', 'id', 'next-run', 'node', 'repeat-missed', 'schedule', 'type'])
+const PLANNING = new Set(['comment', 'enabled', 'id', 'next-run', 'repeat-missed', 'schedule', 'type'])
 
 /** Starts planned backup jobs when they are due. Each node backs up its own guests, as root@pam. */
 export function startBackupScheduler(world: World): void {
@@ -23,7 +23,6 @@ export function startBackupScheduler(world: World): void {
 function runWhereDue(world: World, job: PropertyRecord, since: number): void {
   const event = parseCalendarEvent(String(job['schedule'] ?? ''))
   if (event.isErr() || job['enabled'] === 0) return
-  const options = Object.fromEntries(Object.entries(job).filter(([option]) => !PLANNING.has(option)))
   for (const {node, power, timezone} of world.members()) {
     if (power !== 'on' || !world.isQuorate(node)) continue
     if (job['node'] !== undefined && job['node'] !== node) continue
@@ -31,9 +30,14 @@ function runWhereDue(world: World, job: PropertyRecord, since: number): void {
     const due = nextEvent(event.value, Math.max(since, counts), timezone)
     if (due === undefined || due > world.clock.now()) continue
     try {
-      startBackup({world, node, user: 'root@pam'}, {...options, quiet: 1})
+      startBackup({world, node, user: 'root@pam'}, runOptions(job))
     } catch {
       // a job that cannot start only leaves a message in the node's journal
     }
   }
+}
+
+/** The options that the scheduler passes to vzdump. They name a node only if the job does, and never the job. */
+export function runOptions(job: PropertyRecord): PropertyRecord {
+  return {...Object.fromEntries(Object.entries(job).filter(([option]) => !PLANNING.has(option))), quiet: 1}
 }

@@ -25,22 +25,21 @@ export interface Starter {
  */
 export function startBackup(starter: Starter, options: JobOptions): string {
   const {world, node, user} = starter
-  const named = options['vmid'] === undefined ? undefined : localVmids(world, options, node)
-  if (named?.length === 0) return 'OK'
-  const id = named?.length === 1 ? named[0]! : ''
-  return world.tasks.start({node, type: 'vzdump', id, user}, (task) => runJob(starter, task, options))
+  const vmids = selectedVmids(world, options, node)
+  if (vmids.length === 0 && options['all'] !== 1) return 'OK'
+  const id = vmids.length === 1 ? vmids[0]! : ''
+  return world.tasks.start({node, type: 'vzdump', id, user}, (task) => runJob(starter, task, options, vmids))
 }
 
-/** VMIDs of the job's guests on this node. Every node also reports VMIDs that do not exist. */
-function localVmids(world: World, options: JobOptions, node: string): readonly number[] {
-  return idsIn(options['vmid']).filter((vmid) => (world.store.of('guests').get(vmid)?.node ?? node) === node)
-}
-
-async function runJob({world, node, user}: Starter, task: Task, options: JobOptions): Promise<void> {
-  await waitForLock(world, task, Number(options['lockwait'] ?? LOCK_MINUTES))
+async function runJob(
+  {world, node, user}: Starter,
+  task: Task,
+  options: JobOptions,
+  vmids: readonly number[],
+): Promise<void> {
   const destination = openDestination(world, node, options)
-  task.log(`INFO: starting new backup job: ${commandLine(options, node)}`)
-  const vmids = options['vmid'] === undefined ? selectedVmids(world, options, node) : localVmids(world, options, node)
+  await waitForLock(world, task, Number(options['lockwait'] ?? LOCK_MINUTES))
+  task.log(`INFO: starting new backup job: ${commandLine(options)}`)
   const permitted = vmids.filter((vmid) => {
     const may = world.access.has(user, `/vms/${vmid}`, 'VM.Backup')
     if (!may && options['vmid'] !== undefined) permissionError(`/vms/${vmid}, VM.Backup`)
@@ -97,10 +96,10 @@ async function waitForLock(world: World, task: Task, minutes: number): Promise<v
 }
 
 /** The equivalent command line, for the task log. */
-function commandLine(options: JobOptions, node: string): string {
-  const {vmid, node: _node, ...rest} = options
+export function commandLine(options: JobOptions): string {
+  const {vmid, ...rest} = options
   const words = ['vzdump', ...idsIn(vmid).map(String)]
-  for (const [option, value] of Object.entries({...rest, node})) words.push(`--${option}`, quote(optionText(value)))
+  for (const [option, value] of Object.entries(rest)) words.push(`--${option}`, quote(optionText(value)))
   return words.join(' ')
 }
 

@@ -9,10 +9,10 @@ import {
   lockedText,
   mergeJobOptions,
   selectedVmids,
+  withObjects,
 } from '../../backup/job-options.js'
 import {nextEvent} from '../../backup/schedule.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
-import {propertyObject} from '../../config/sections.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import {checkPoolExists} from '../../guest/access.js'
 
@@ -20,9 +20,6 @@ import type {Call, Routes} from '../../kernel/call.js'
 import type {GuestRecord, PropertyRecord} from '../../kernel/state.js'
 
 const PATH = '/cluster/backup'
-/** Options that are returned as objects. */
-const OBJECTS = ['fleecing', 'performance', 'prune-backups']
-const BOOLEANS = ['enabled', 'keep-all']
 
 export const backupJobsRoutes: Routes = {
   [`GET ${PATH}`](call) {
@@ -133,19 +130,9 @@ function readOptions(call: Call): PropertyRecord {
   return jobOptions(params, (option) => ['boolean', 'integer'].includes(String(schema[option]?.type)))
 }
 
-function withObjects(options: PropertyRecord): PropertyRecord {
-  const result: {[option: string]: PropertyRecord[string]} = {...options}
-  for (const option of OBJECTS) {
-    const value = result[option]
-    if (typeof value === 'string') result[option] = propertyObject(value, {defaultKey: 'enabled', booleans: BOOLEANS})
-  }
-
-  return result
-}
-
 function includedGuest({world}: Call, vmid: number): Json {
   const guest = world.store.of('guests').get(vmid)
-  if (!guest) return {id: vmid, type: 'unknown', leaf: 0, children: []}
+  if (!guest) return {id: vmid, type: 'unknown', leaf: 1}
   return {
     id: vmid,
     type: guest.type,

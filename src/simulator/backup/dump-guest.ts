@@ -1,17 +1,13 @@
 import {dictionary} from '../../domain/dictionary.js'
-import {parseSize} from '../../domain/text/size.js'
-import {backupInside} from '../guest/backup-contents.js'
-import {checkLock, checkWritable, guestLabel, setOptions, withOptions} from '../guest/guests.js'
+import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {hasRoom} from '../storage/files.js'
-import {contentDirectory} from '../storage/volume-name.js'
-import {writtenBytes} from '../storage/space.js'
 import {findVolume, volumeSupports} from '../storage/volumes.js'
-import {isShared} from '../views/node-figures.js'
+import {archiveName, isServer, measure, newArchive} from './archive.js'
 import {guestVolumes, type GuestVolume} from './guest-volumes.js'
 import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
-import {archiveTime, duration, logTime} from './local-time.js'
+import {duration, logTime} from './local-time.js'
 import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.js'
 import {type Disk, restoreRun, saveDisks, saveFiles} from './save-disks.js'
 
@@ -21,17 +17,12 @@ import type {Destination} from './destination.js'
 
 const MIB = 1024 ** 2
 const GIB = 1024 ** 3
-/** Size of an archive without data, in bytes, and the share of data that is left after compression. */
-const ARCHIVE_BYTES = 28_000
-const PLAIN_ARCHIVE_BYTES = 150_000
-const COMPRESSED = 0.5
 /** Messages of compressors that run out of space. For VMs only QEMU's own message is visible. */
 const FULL = dictionary<string>({
   'vma.gz': 'gzip: stdout: No space left on device',
   'vma.lzo': 'lzop: No space left on device: <stdout>',
   'vma.zst': 'zstd: error 25 : Write error : No space left on device (cannot write compressed block)',
 })
-const EXTENSIONS = dictionary<string>({gzip: '.gz', lzo: '.lzo', zstd: '.zst', '1': '.lzo', '0': ''})
 
 export interface Dump {
   readonly world: World
@@ -130,7 +121,8 @@ function chooseMode(world: World, guest: GuestRecord, volumes: readonly GuestVol
   return canSnapshot ? 'snapshot' : 'suspend'
 }
 
-function volumeLine(
+/** The log line that tells whether a volume is in the backup. */
+export function volumeLine(
   guest: GuestRecord,
   {key, volid, size, mountpoint, included, reason}: GuestVolume,
 ): readonly string[] {
@@ -144,13 +136,6 @@ function volumeLine(
   return [
     `INFO: excluding ${mountpoint?.startsWith('/') ? (reason === 'not a volume' ? 'bind' : 'volume') : 'volume'} mount point ${path} from backup (${reason})`,
   ]
-}
-
-function measure(world: World, node: string, {key, size, volid}: GuestVolume): Disk {
-  // vzdump reads a passed-through disk like a volume (`prepare` in PVE/VZDump/QemuServer.pm).
-  if (volid.startsWith('/')) return {key, size: parseSize(size).unwrapOr(0), data: 0}
-  const volume = findVolume(world, volid, node) ?? die(`volume '${volid}' does not exist`)
-  return {key, size: volume.size, data: writtenBytes(world, volume)}
 }
 
 /** Shuts a guest down before a backup in stop mode. */
@@ -177,7 +162,7 @@ async function writeArchive(
   const {world, node, task, destination} = dump
   const {storage} = destination
   const ctime = freeTime(dump, guest)
-  const {name, path, format} = archiveName(dump, guest, ctime)
+  const {path, format} = archiveName(dump, guest, ctime)
   if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: create storage snapshot 'vzdump'")
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') {
     task.log('INFO: suspending guest')
@@ -190,10 +175,8 @@ async function writeArchive(
   if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: cleanup temporary 'vzdump' snapshot")
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') task.log('INFO: resuming guest')
 
-  const size = Math.floor(
-    format === 'vma' || format === 'tar' ? PLAIN_ARCHIVE_BYTES + data : ARCHIVE_BYTES + data * COMPRESSED,
-  )
-  if (storage && !hasRoom(world, storage, node, size)) {
+  const volume = newArchive(dump, guest, disks, ctime)
+  if (storage && !hasRoom(world, storage, node, volume.size)) {
     if (guest.type === 'lxc') die('write error: No space left on device')
     const said = FULL[format]
     if (said !== undefined) task.log(said)
@@ -203,54 +186,9 @@ async function writeArchive(
     die(error)
   }
 
-  const volume: VolumeRecord = {
-    volid: `${storage?.storage ?? ''}:backup/${name}`,
-    storage: storage?.storage ?? '',
-    ...((!storage || !isShared(storage)) && {node}),
-    content: 'backup',
-    format,
-    size,
-    used: size,
-    ctime,
-    vmid: guest.vmid,
-    inside: backupInside({
-      type: guest.type,
-      vmid: guest.vmid,
-      config: withOptions(guest.config, {lock: undefined, parent: undefined}),
-      disks: Object.fromEntries(disks.map(({key, size, data: used}) => [key, {size, used}])),
-      ...firewallOf(world, guest),
-      ...(guest.behaviour && {behaviour: guest.behaviour}),
-    }),
-  }
   // an archive outside of all storages is not a volume
   if (storage) world.store.of('volumes').put(volumeKey(volume), volume)
   return volume
-}
-
-const isServer = ({storage}: Destination): boolean => storage?.type === 'pbs'
-
-/** The archive's name contains the guest and the time; on a backup server the group and the time in UTC. */
-function archiveName(
-  {world, node, options, destination}: Dump,
-  guest: GuestRecord,
-  ctime: number,
-): {readonly name: string; readonly path: string; readonly format: string} {
-  const {storage, dumpdir} = destination
-  if (isServer(destination)) {
-    const kind = guest.type === 'qemu' ? 'vm' : 'ct'
-    const name = `${kind}/${guest.vmid}/${new Date(ctime * 1000).toISOString().replace(/\.\d+Z$/, 'Z')}`
-    return {name, path: name, format: `pbs-${kind}`}
-  }
-
-  const compress = String(options['compress'] ?? '0')
-  const format = `${guest.type === 'qemu' ? 'vma' : 'tar'}${EXTENSIONS[compress] ?? ''}`
-  const name = `vzdump-${guest.type}-${guest.vmid}-${archiveTime(ctime, world.node(node).timezone)}.${format}`
-  return {name, path: `${storage ? contentDirectory(storage, 'backup') : dumpdir}/${name}`, format}
-}
-
-function firewallOf(world: World, guest: GuestRecord) {
-  const firewall = world.store.of('firewall').get(`${guest.type}/${guest.vmid}`)
-  return firewall ? {firewall} : {}
 }
 
 /** The time of the archive. Two backups of a guest cannot have the same second, because their names would be equal. */

@@ -9,6 +9,9 @@ export interface LocalTime {
   readonly second: number
 }
 
+/** By time zone, because creating a format costs far more than using it. */
+const offsetFormats = new Map<string, Intl.DateTimeFormat>()
+
 const pad = (value: number, digits = 2): string => String(value).padStart(digits, '0')
 
 /** @param epoch seconds */
@@ -27,7 +30,10 @@ export function localTime(epoch: number, timezone: string): LocalTime {
 /** Offset of a time zone from UTC, in seconds. */
 export function zoneOffset(epoch: number, timezone: string): number {
   if (/^(?:Etc\/)?(?:GMT|UTC)$/.test(timezone)) return 0
-  const text = new Intl.DateTimeFormat('en-US', {timeZone: timezone, timeZoneName: 'longOffset'}).format(epoch * 1000)
+  const format =
+    offsetFormats.get(timezone) ?? new Intl.DateTimeFormat('en-US', {timeZone: timezone, timeZoneName: 'longOffset'})
+  offsetFormats.set(timezone, format)
+  const text = format.format(epoch * 1000)
   const match = /GMT([+-])(\d\d):(\d\d)/.exec(text)
   if (!match) return 0
   return (match[1] === '-' ? -1 : 1) * (Number(match[2]) * 3600 + Number(match[3]) * 60)

@@ -3,6 +3,7 @@ export {startSimulator} from './start-simulator.js'
 export type {Simulator, SimulatorOptions} from './start-simulator.js'
 export type {
   Fixture,
+  FixtureBackupJob,
   FixtureGuest,
   FixtureNode,
   FixtureStorage,

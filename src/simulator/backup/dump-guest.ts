@@ -1,15 +1,15 @@
-import {dictionary} from '../../domain/dictionary.js'
 import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {hasRoom} from '../storage/files.js'
 import {findVolume, volumeSupports} from '../storage/volumes.js'
 import {archiveName, isServer, measure, newArchive} from './archive.js'
+import {failForSpace} from './full-storage.js'
 import {guestVolumes, type GuestVolume} from './guest-volumes.js'
 import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
 import {duration, logTime} from './local-time.js'
 import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.js'
-import {type Disk, restoreRun, saveDisks, saveFiles} from './save-disks.js'
+import {type Disk, restoreRun, saveDisks, saveFiles, totalsLine} from './save-disks.js'
 
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
@@ -17,12 +17,6 @@ import type {Destination} from './destination.js'
 
 const MIB = 1024 ** 2
 const GIB = 1024 ** 3
-/** Messages of compressors that run out of space. For VMs only QEMU's own message is visible. */
-const FULL = dictionary<string>({
-  'vma.gz': 'gzip: stdout: No space left on device',
-  'vma.lzo': 'lzop: No space left on device: <stdout>',
-  'vma.zst': 'zstd: error 25 : Write error : No space left on device (cannot write compressed block)',
-})
 
 export interface Dump {
   readonly world: World
@@ -78,6 +72,7 @@ export async function dumpGuest(dump: Dump): Promise<void> {
     archive = await writeArchive(dump, guest, disks, mode, isRunning)
     if (isRunning && mode === 'stop' && guest.type === 'lxc') task.log('INFO: restarting vm')
     finishArchive(dump, guest, archive)
+    if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: cleanup temporary 'vzdump' snapshot")
   } catch (error) {
     if (archive) world.store.of('volumes').delete(volumeKey(archive))
     if (!task.signal.aborted) throw error
@@ -162,7 +157,7 @@ async function writeArchive(
   const {world, node, task, destination} = dump
   const {storage} = destination
   const ctime = freeTime(dump, guest)
-  const {path, format} = archiveName(dump, guest, ctime)
+  const {path} = archiveName(dump, guest, ctime)
   if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: create storage snapshot 'vzdump'")
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') {
     task.log('INFO: suspending guest')
@@ -172,20 +167,11 @@ async function writeArchive(
   const data = disks.reduce((sum, disk) => sum + disk.data, 0)
   if (guest.type === 'qemu') await saveDisks(dump, disks, guest)
   else await saveFiles(dump, data)
-  if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: cleanup temporary 'vzdump' snapshot")
-  if (guest.type === 'lxc' && isRunning && mode === 'suspend') task.log('INFO: resuming guest')
 
   const volume = newArchive(dump, guest, disks, ctime)
-  if (storage && !hasRoom(world, storage, node, volume.size)) {
-    if (guest.type === 'lxc') die('write error: No space left on device')
-    const said = FULL[format]
-    if (said !== undefined) task.log(said)
-    const error = `vma_queue_write: write error - ${said === undefined ? 'No space left on device' : 'Broken pipe'}`
-    task.log(`ERROR: ${error}`)
-    task.log('INFO: aborting backup job')
-    die(error)
-  }
-
+  if (storage && !hasRoom(world, storage, node, volume.size)) failForSpace(task, guest, path)
+  if (guest.type === 'lxc') task.log(totalsLine(dump, data))
+  if (guest.type === 'lxc' && isRunning && mode === 'suspend') task.log('INFO: resuming guest')
   // an archive outside of all storages is not a volume
   if (storage) world.store.of('volumes').put(volumeKey(volume), volume)
   return volume

@@ -5,6 +5,7 @@ import {type KeepOptions, parseKeep} from './prune.js'
 
 import type {Call, Params} from '../kernel/call.js'
 import type {GuestRecord, PropertyRecord, StorageRecord} from '../kernel/state.js'
+import type {Store} from '../kernel/store.js'
 import type {World} from '../kernel/world.js'
 
 /** Options of a backup job, planned or running, as Proxmox VE stores them. */
@@ -130,6 +131,19 @@ export function selectedVmids(world: World, options: JobOptions, node?: string):
     .filter(({vmid}) => pool === undefined || pool.has(vmid))
     .map(({vmid}) => vmid)
     .sort((a, b) => a - b)
+}
+
+/** Removes a purged guest from the lists and exclusions of all jobs, and deletes a job whose list becomes empty. */
+export function removeFromJobs(store: Store, vmid: number): void {
+  const jobs = store.of('backupJobs')
+  for (const [id, job] of [...jobs.entries()]) {
+    const option = job['vmid'] === undefined ? 'exclude' : 'vmid'
+    const vmids = idsIn(job[option])
+    if (!vmids.includes(vmid)) continue
+    const rest = vmids.filter((other) => other !== vmid)
+    if (rest.length === 0 && option === 'vmid') jobs.delete(id)
+    else jobs.update(id, {[option]: rest.length === 0 ? undefined : rest.join(',')})
+  }
 }
 
 /** VMIDs of the guests in a pool and its nested pools. @throws PveError 500 if the pool does not exist */

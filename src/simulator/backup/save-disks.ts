@@ -114,14 +114,21 @@ async function writeDisks({task, options}: Backup, disks: readonly Disk[]): Prom
   )
 }
 
+/** Takes the time that tar needs for `data` bytes of a container. */
 export async function saveFiles({task, options}: Backup, data: number): Promise<void> {
+  const seconds = tarSeconds(options, data)
+  await (seconds > data / DATA_SPEED ? task.patience(seconds) : task.sleep(seconds))
+}
+
+/** What tar logs after it has written all `data` bytes. */
+export function totalsLine({options}: Backup, data: number): string {
+  const rate = data / Math.max(0.1, tarSeconds(options, data))
+  return `INFO: Total bytes written: ${data} (${(data / MIB).toFixed(1)}MiB, ${(rate / MIB).toFixed(0)}MiB/s)`
+}
+
+function tarSeconds(options: JobOptions, data: number): number {
   const limit = Number(options['bwlimit'] ?? 0) * 1024
-  const work = data / DATA_SPEED
-  const seconds = Math.max(work, limit > 0 ? data / limit : 0)
-  await (seconds > work ? task.patience(seconds) : task.sleep(seconds))
-  task.log(
-    `INFO: Total bytes written: ${data} (${(data / MIB).toFixed(1)}MiB, ${(data / Math.max(0.1, seconds) / MIB).toFixed(0)}MiB/s)`,
-  )
+  return Math.max(data / DATA_SPEED, limit > 0 ? data / limit : 0)
 }
 
 function bytes(value: number, digits = 1): string {

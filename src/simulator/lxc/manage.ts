@@ -1,3 +1,4 @@
+import {removeFromJobs} from '../backup/job-options.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {
   checkLock,
@@ -109,14 +110,7 @@ function removeReferences(world: World, vmid: number, task: Task): void {
     if (Number(job['guest']) === vmid) world.store.of('replication').delete(id)
   }
 
-  for (const [id, job] of [...world.store.of('backupJobs').entries()]) {
-    const vmids = String(job['vmid'] ?? '').split(',')
-    if (!vmids.includes(String(vmid))) continue
-    const rest = vmids.filter((member) => member !== String(vmid))
-    if (rest.length === 0) world.store.of('backupJobs').delete(id)
-    else world.store.of('backupJobs').update(id, {vmid: rest.join(',')})
-  }
-
+  removeFromJobs(world.store, vmid)
   if (world.store.of('haResources').delete(haId('lxc', vmid))) {
     task.log(`NOTE: removed CT ${vmid} from HA resource configuration.`)
   }

@@ -1,3 +1,4 @@
+import {removeFromJobs} from '../backup/job-options.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {storageType} from '../storage/types.js'
@@ -140,13 +141,5 @@ function forget(world: World, vmid: number, purge: boolean): void {
   store.of('haResources').delete(`vm:${vmid}`)
   for (const id of [...store.of('replication').keys()])
     if (id.startsWith(`${vmid}-`)) store.of('replication').delete(id)
-  for (const [id, job] of [...store.of('backupJobs').entries()]) {
-    const ids = String(job['vmid'] ?? '')
-      .split(',')
-      .filter(Boolean)
-    if (!ids.includes(String(vmid))) continue
-    const rest = ids.filter((other) => other !== String(vmid))
-    if (rest.length === 0) store.of('backupJobs').delete(id)
-    else store.of('backupJobs').put(id, {...job, vmid: rest.join(',')})
-  }
+  removeFromJobs(store, vmid)
 }

@@ -40,6 +40,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   answer: {needs: ['data'], takes: REQUEST},
   'task-fail': {takes: [...TASK, 'text']},
   'task-hang': {takes: TASK},
+  'task-kill': {takes: TASK},
   'task-warn': {takes: [...TASK, 'text']},
   'worker-fail': {takes: [...TASK, 'text']},
   lock: {needs: ['vmid'], takes: ['lock']},

@@ -48,6 +48,7 @@ export type TaskFaultSpec = Occurrences &
   (
     | {readonly kind: 'task-fail'; readonly text?: string}
     | {readonly kind: 'task-hang'}
+    | {readonly kind: 'task-kill'}
     | {readonly kind: 'task-warn'; readonly text?: string}
     | {readonly kind: 'worker-fail'; readonly text?: string}
   )

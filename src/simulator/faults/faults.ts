@@ -84,6 +84,7 @@ export class Faults {
 
       case 'task-fail':
       case 'task-hang':
+      case 'task-kill':
       case 'task-warn':
       case 'worker-fail': {
         checkOccurrences(spec)
@@ -239,6 +240,7 @@ export class Faults {
       if (node !== undefined && node !== start.node) continue
       if (!strike(fault)) continue
       if (fault.spec.kind === 'task-hang') return {kind: 'hang'}
+      if (fault.spec.kind === 'task-kill') return {kind: 'kill'}
       const [kind, said] = TASK_FAULTS[fault.spec.kind]
       return {kind, text: fault.spec.text ?? said}
     }

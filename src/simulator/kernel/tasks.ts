@@ -38,12 +38,16 @@ export type TaskBody = (task: Task) => Promise<void> | void
 export type TaskFault =
   | {readonly kind: 'fail'; readonly text: string}
   | {readonly kind: 'hang'}
+  /** Like `fail`, but the body cannot clean up. */
+  | {readonly kind: 'kill'}
   | {readonly kind: 'unstarted'; readonly text: string}
   | {readonly kind: 'warn'; readonly text: string}
 
 interface Running {
   readonly abort: AbortController
   readonly done: Promise<void>
+  /** Ends the task like SIGKILL. */
+  readonly kill: () => void
   /** Timers that the body waits for. */
   readonly timers: Set<Timer>
   readonly fault: TaskFault | undefined
@@ -98,7 +102,13 @@ export class Tasks {
     const done = new Promise<void>((resolve) => {
       ended = resolve
     })
-    const running: Running = {abort, done, timers: new Set(), fault, dead: false, waits: 0}
+    const kill = (): void => {
+      this.cutOff(upid, running)
+      this.recover(start.node)
+      ended()
+    }
+
+    const running: Running = {abort, done, kill, timers: new Set(), fault, dead: false, waits: 0}
     this.running.set(upid, running)
     setImmediate(() => {
       if (!running.dead) void this.run(upid, start.node, running, body).finally(ended)
@@ -182,6 +192,7 @@ export class Tasks {
       signal.throwIfAborted()
       if (fault?.kind === 'warn') task.warn(fault.text)
       await body(task)
+      if (fault?.kind === 'kill') running.kill()
       if (fault?.kind === 'hang' && running.waits === 0) await hang(signal)
       if (fault?.kind === 'fail') throw new PveError(500, fault.text)
       status = warnings > 0 ? `WARNINGS: ${warnings}` : 'OK'
@@ -203,6 +214,7 @@ export class Tasks {
     const {signal} = running.abort
     if (running.waits++ === 0 && fault?.kind === 'fail') return Promise.reject(new PveError(500, fault.text))
     if (running.waits === 1 && fault?.kind === 'hang') return hang(signal)
+    if (fault?.kind === 'kill') running.kill()
     return new Promise((resolve, reject) => {
       if (running.dead) return
       if (signal.aborted) {

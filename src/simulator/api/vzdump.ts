@@ -4,6 +4,7 @@ import {startBackup} from '../backup/vzdump.js'
 import {backupContents} from '../guest/backup-contents.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
+import {checkActivation} from '../storage/activation.js'
 import {parseVolumeName, contentDirectory} from '../storage/volume-name.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
 
@@ -51,6 +52,7 @@ export const vzdumpRoutes: Routes = {
     const {content, vmid} = parseVolumeName(storage, address.volname)
     if (content !== 'backup') die(`${address.volid} is not a backup`)
     if (vmid !== undefined) call.check(`/vms/${vmid}`, 'VM.Backup')
+    checkActivation(storage, call.node)
     const volume = findVolume(call.world, address.volid, call.node) ?? die(`volume '${address.volid}' does not exist`)
     const contents = backupContents(volume) ?? die(`unable to extract the configuration from '${address.volid}'`)
     return configText(contents)

@@ -1,4 +1,5 @@
 import {die, errorText, PveError} from '../kernel/pve-error.js'
+import {checkActivation} from '../storage/activation.js'
 import {contentDirectory} from '../storage/volume-name.js'
 import {hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
 
@@ -27,7 +28,7 @@ export function openDestination(world: World, node: string, options: JobOptions)
     }
   }
 
-  attempt('could not activate storage', () => storageOnNode(world, id, node))
+  attempt('could not activate storage', () => checkActivation(storageOnNode(world, id, node), node))
   attempt('could not get storage information for', () => {
     if (!hasContent(storageConfig(world, id), 'backup'))
       die(`can't use storage '${id}' for backups - wrong content type`)

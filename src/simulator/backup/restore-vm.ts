@@ -15,6 +15,7 @@ import {completeNet, renewMac} from '../qemu/config/network.js'
 import {isDriveKey, optionParams} from '../qemu/config/options.js'
 import {startVm} from '../qemu/power.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
+import {checkActivation} from '../storage/activation.js'
 import {parseVolumeName} from '../storage/volume-name.js'
 import {allocateVolume} from '../storage/allocate.js'
 import {createdLogLines, volumePath} from '../storage/volume-path.js'
@@ -100,7 +101,7 @@ function findArchive(call: Call): VolumeRecord {
   const {content} = parseVolumeName(address.storage, address.volname)
   if (content !== 'backup') die(`unable to use volume ${text} - content type needs to be 'backup'`)
   checkVolumeAccess(call, address, call.vmid)
-  storageOnNode(call.world, address.storage.storage, call.node)
+  checkActivation(storageOnNode(call.world, address.storage.storage, call.node), call.node)
   return findVolume(call.world, text, call.node) ?? die(`volume '${text}' does not exist`)
 }
 

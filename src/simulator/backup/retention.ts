@@ -1,6 +1,7 @@
 import {volumeKey, type PropertyRecord, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
 import {die} from '../kernel/pve-error.js'
 import {requireDeletePrivilege} from '../storage/access.js'
+import {checkActivation} from '../storage/activation.js'
 import {freeVolume, hasContent, volumesOn} from '../storage/volumes.js'
 import {type KeepOptions, parseKeep, type PruneCandidate, pruneMarks} from './prune.js'
 
@@ -40,6 +41,7 @@ export function pruneStorage(
   if (!hasContent(storage, 'backup')) die(`storage '${id}' does not support backups`)
   requireDeletePrivilege(storage)
   const rules = keep ?? configuredKeep(storage) ?? die(`no prune-backups options configured for storage '${id}'`)
+  checkActivation(storage, selection.node)
   const entries = volumesOn(world, storage, selection.node)
     .filter(({content}) => content === 'backup')
     .map((volume) => ({volume, owner: backupOwner(volume.volid)}))

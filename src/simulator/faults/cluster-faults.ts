@@ -3,6 +3,7 @@ import {randomBytes} from 'node:crypto'
 import {AGENT_COMMANDS} from '../qemu/agent/commands.js'
 import {Figures, isEnabledOn, isShared} from '../views/node-figures.js'
 import {type ClusterFault, FaultError} from './fault.js'
+import {bringOnline, mount, takeOffline, unmount} from './storage-faults.js'
 
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -50,6 +51,16 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
 
     case 'storage-full': {
       fill(world, fault)
+      break
+    }
+
+    case 'storage-offline': {
+      takeOffline(world, fault.storage)
+      break
+    }
+
+    case 'storage-unmounted': {
+      unmount(world, fault.storage)
       break
     }
 
@@ -122,6 +133,16 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
           .update(storage.storage, {filled: filled.length === 0 ? undefined : Object.fromEntries(filled)})
       }
 
+      break
+    }
+
+    case 'storage-offline': {
+      bringOnline(world, fault.storage)
+      break
+    }
+
+    case 'storage-unmounted': {
+      mount(world, fault.storage)
       break
     }
 

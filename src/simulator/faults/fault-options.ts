@@ -47,6 +47,8 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'agent-refusal': {needs: ['vmid', 'command'], takes: ['text']},
   'bad-update': {needs: ['vmid']},
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
+  'storage-offline': {needs: ['storage']},
+  'storage-unmounted': {needs: ['storage']},
   'tickets-expired': {},
   'node-offline': {needs: ['node']},
   'node-online': {needs: ['node']},

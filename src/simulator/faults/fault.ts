@@ -62,6 +62,10 @@ export type ClusterFault =
   | {readonly kind: 'bad-update'; readonly vmid: number}
   /** A full storage, on all nodes that have it or on one. */
   | {readonly kind: 'storage-full'; readonly storage: string; readonly node?: string; readonly freeBytes?: number}
+  /** The server of an NFS, SMB or Proxmox Backup Server storage does not answer. */
+  | {readonly kind: 'storage-offline'; readonly storage: string}
+  /** The disk of a directory storage is not mounted. Without `is_mountpoint`, new files go to the root file system. */
+  | {readonly kind: 'storage-unmounted'; readonly storage: string}
   | {readonly kind: 'node-offline'; readonly node: string}
   /** The node is running, but its API is not. */
   | {readonly kind: 'api-down'; readonly node: string}

@@ -240,6 +240,19 @@ export interface StorageRecord {
   readonly isCreateOnly?: boolean
   /** Nodes without the storage's volume group or pool. */
   readonly missingOn?: readonly string[]
+  /** Set if the server of a network storage does not answer. */
+  readonly isOffline?: boolean
+  /** Set if the disk of a `dir` storage is not mounted. Its directory is then on the root file system. */
+  readonly isUnmounted?: boolean
+  /** When the storage last went offline or lost its disk, in epoch ms. */
+  readonly lostAt?: number
+  /** The file system that is out of sight: the disk while it is not mounted, and afterwards the directory below it. */
+  readonly hidden?: {
+    readonly totalBytes: number
+    readonly usedBytes: number
+    readonly filesystem: string
+    readonly volumes: readonly VolumeRecord[]
+  }
   /** Why the nodes cannot log in to the host of an `esxi` storage. */
   readonly activationError?: string
   /** `SALT:SHA-256` of the password of an `esxi` storage. */

@@ -1,4 +1,5 @@
 import {die, type Json} from '../kernel/pve-error.js'
+import {checkActivation} from '../storage/activation.js'
 import {volumePath} from '../storage/volume-path.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
 
@@ -37,7 +38,7 @@ export interface ArchiveContents {
  * @throws PveError 500 if the node cannot use the storage, or the volume does not exist
  */
 export function findArchive(world: World, volid: string, node: string): VolumeRecord {
-  storageOnNode(world, volid.split(':', 1)[0]!, node)
+  checkActivation(storageOnNode(world, volid.split(':', 1)[0]!, node), node)
   return findVolume(world, volid, node) ?? die(`volume '${volid}' does not exist`)
 }
 

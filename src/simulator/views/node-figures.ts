@@ -53,6 +53,11 @@ export class Figures {
     return this.reading === undefined || this.world.broadcasts.knowsStorage(storage, node, this.reading)
   }
 
+  /** True for five minutes after a storage has failed, because its last report is valid for that long. */
+  wasJustLost({lostAt}: StorageRecord): boolean {
+    return lostAt !== undefined && this.world.secondsLeft(lostAt, 300) > 0
+  }
+
   node(node: NodeRecord): NodeFigures {
     const {broadcasts, clock} = this.world
     const now = this.reading === undefined ? clock.nowMs() : broadcasts.sentAt(node.node, this.reading)

@@ -78,7 +78,7 @@ export function storageEntry(figures: Figures, storage: StorageRecord, node: Nod
     status: 'unknown',
   }
   const isKnown = figures.knows(node.node) && figures.knowsStorage(storage, node.node)
-  if (!isKnown || !isActiveOn(storage, node.node)) return entry
+  if (!isKnown || !(figures.wasJustLost(storage) || isActiveOn(storage, node.node))) return entry
   const {total, used} = figures.storage(storage, node.node)
   return {...entry, status: 'available', maxdisk: total, disk: used}
 }

@@ -1,0 +1,57 @@
+import {type StorageRecord, volumeKey} from '../kernel/state.js'
+import {FaultError} from './fault.js'
+
+import type {World} from '../kernel/world.js'
+
+/** Stops the server of a network storage. @throws FaultError for other storages */
+export function takeOffline(world: World, id: string): void {
+  const storage = storageOfType(world, id, ['cifs', 'nfs', 'pbs'])
+  if (storage.isOffline) throw new FaultError('refused', `storage ${id} is offline already`)
+  world.store.of('storages').update(id, {isOffline: true, lostAt: world.clock.nowMs()})
+}
+
+/** Undoes `takeOffline`, if the storage still exists. */
+export function bringOnline({store}: World, id: string): void {
+  if (store.of('storages').has(id)) store.of('storages').update(id, {isOffline: undefined, lostAt: undefined})
+}
+
+/** Unmounts the disk of a directory storage on all nodes. @throws FaultError for other storages */
+export function unmount(world: World, id: string): void {
+  const storage = storageOfType(world, id, ['dir'])
+  if (storage.isUnmounted) throw new FaultError('refused', `storage ${id} is unmounted already`)
+  swapFilesystem(world, storage)
+  world.store.of('storages').update(id, {isUnmounted: true, lostAt: world.clock.nowMs()})
+}
+
+/** Undoes `unmount`, which hides the files that were written in between. */
+export function mount(world: World, id: string): void {
+  const storage = world.store.of('storages').get(id)
+  if (!storage?.isUnmounted) return
+  swapFilesystem(world, storage)
+  world.store.of('storages').update(id, {isUnmounted: undefined, lostAt: undefined})
+}
+
+function swapFilesystem(world: World, storage: StorageRecord): void {
+  const {totalBytes, usedBytes, filesystem} = storage
+  // A storage has the same size on all nodes, so the first node's root file system stands for all.
+  const {rootfsTotalBytes, rootfsUsedBytes} = world.members()[0]!
+  const root = {totalBytes: rootfsTotalBytes, usedBytes: rootfsUsedBytes, filesystem: 'root', volumes: []}
+  const {volumes: appearing, ...space} = storage.hidden ?? root
+  const volumes = world.store.of('volumes')
+  const vanishing = [...volumes.values()].filter((volume) => volume.storage === storage.storage)
+  for (const volume of vanishing) volumes.delete(volumeKey(volume))
+  for (const volume of appearing) volumes.put(volumeKey(volume), volume)
+  const hidden = {totalBytes, usedBytes, filesystem: filesystem ?? storage.storage, volumes: vanishing}
+  world.store.of('storages').update(storage.storage, {...space, hidden})
+}
+
+function storageOfType(world: World, id: string, types: readonly string[]): StorageRecord {
+  const storage = world.store.of('storages').get(id)
+  if (!storage) throw new FaultError('not-found', `there is no storage ${id}`)
+  if (!types.includes(storage.type))
+    throw new FaultError(
+      'refused',
+      `storage ${id} has the type ${storage.type}, but this fault needs ${types.join(' or ')}`,
+    )
+  return storage
+}

@@ -1,3 +1,4 @@
+import {checkReadable} from '../backup/damage.js'
 import {configText} from '../backup/config-text.js'
 import {checkOptionRights, checkSelection, jobOptions} from '../backup/job-options.js'
 import {startBackup} from '../backup/vzdump.js'
@@ -54,6 +55,7 @@ export const vzdumpRoutes: Routes = {
     if (vmid !== undefined) call.check(`/vms/${vmid}`, 'VM.Backup')
     checkActivation(storage, call.node)
     const volume = findVolume(call.world, address.volid, call.node) ?? die(`volume '${address.volid}' does not exist`)
+    checkReadable(call.world, volume)
     const contents = backupContents(volume) ?? die(`unable to extract the configuration from '${address.volid}'`)
     return configText(contents)
   },

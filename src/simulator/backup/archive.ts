@@ -42,6 +42,7 @@ export function measure(world: World, node: string, {key, size, volid}: GuestVol
 export function newArchive(target: Target, guest: GuestRecord, disks: readonly Disk[], ctime: number): VolumeRecord {
   const {world, node, destination} = target
   const {storage} = destination
+  const key = storage?.config['encryption-key']
   const {name, format} = archiveName(target, guest, ctime)
   const data = disks.reduce((sum, disk) => sum + disk.data, 0)
   const size = Math.floor(
@@ -57,6 +58,8 @@ export function newArchive(target: Target, guest: GuestRecord, disks: readonly D
     used: size,
     ctime,
     vmid: guest.vmid,
+    ...(key !== undefined && {encrypted: String(key)}),
+    ...(storage?.verifyNew && {verification: 'ok'}),
     inside: backupInside({
       type: guest.type,
       vmid: guest.vmid,

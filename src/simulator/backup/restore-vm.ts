@@ -20,6 +20,7 @@ import {parseVolumeName} from '../storage/volume-name.js'
 import {allocateVolume} from '../storage/allocate.js'
 import {createdLogLines, volumePath} from '../storage/volume-path.js'
 import {defaultFormat, findVolume, formatDiskSize, freeVolume, storageOnNode, validFormats} from '../storage/volumes.js'
+import {checkReadable, damageLine} from './damage.js'
 import {localTime} from './local-time.js'
 
 import type {Call} from '../kernel/call.js'
@@ -144,6 +145,8 @@ async function restore(
   if (call.flag('live-restore') && !archive.format.startsWith('pbs-')) {
     die('live-restore is only compatible with backup images from a Proxmox Backup Server')
   }
+
+  checkReadable(world, archive)
   const contents = backupContents(archive)
   const path = volumePath(world, archive)
   if (contents?.type !== 'qemu') die(`ERROR: file '${path}' does not look like a QemuServer vzdump backup`)
@@ -207,6 +210,13 @@ async function restoreDisks(
     // A backup has no data of the cloud-init drive, so the restore allocates a new one.
     for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive)))
       made.set(key, makeDisk(call, contents, key, {size: 4 * MIB, used: 0}))
+    const damage = damageLine(archive)
+    if (damage !== undefined) {
+      task.log(damage)
+      for (const volume of made.values()) freeVolume(world, volumeKey(volume))
+      die('exit code 1')
+    }
+
     await fill(call, task, contents)
   } catch (error) {
     if (task.signal.aborted) throw error

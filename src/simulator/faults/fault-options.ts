@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 
 import {failure, type Failure} from '../../domain/failure.js'
 
-import type {FaultKind, FaultSpec, Moment} from './fault.js'
+import type {BackupDamage, FaultKind, FaultSpec, Moment} from './fault.js'
 
 /** The options of all kinds of faults on the command line; `KINDS` lists those of each kind. */
 export interface FaultOptions {
@@ -20,6 +20,7 @@ export interface FaultOptions {
   readonly command?: string | undefined
   readonly storage?: string | undefined
   readonly freeBytes?: number | undefined
+  readonly damage?: BackupDamage | undefined
   readonly nth?: number | undefined
   readonly every?: number | undefined
   readonly times?: number | 'always' | undefined
@@ -49,6 +50,8 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'storage-offline': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},
+  'backup-damage': {needs: ['vmid'], takes: ['storage', 'damage']},
+  'backup-verify': {needs: ['storage']},
   'tickets-expired': {},
   'node-offline': {needs: ['node']},
   'node-online': {needs: ['node']},

@@ -78,9 +78,17 @@ export type ClusterFault =
   /** A new certificate on one node or on all. */
   | {readonly kind: 'certificate'; readonly node?: string}
 
+/** Kinds of damage to a backup. On a backup server, `empty` is an unreadable manifest, and the others are a lost chunk. */
+export const BACKUP_DAMAGES = ['truncated', 'bit-flip', 'empty'] as const
+export type BackupDamage = (typeof BACKUP_DAMAGES)[number]
+
 /** A fault that happens at once, so there is nothing to clear. */
 export type FaultEvent =
   | {readonly kind: 'tickets-expired'}
+  /** Damages the newest backup of a guest. Default: `truncated`. */
+  | {readonly kind: 'backup-damage'; readonly vmid: number; readonly storage?: string; readonly damage?: BackupDamage}
+  /** A backup server verifies all its snapshots, also verified ones. Damaged ones fail. */
+  | {readonly kind: 'backup-verify'; readonly storage: string}
   /** Switches a node on, whatever the reason is that it was off. */
   | {readonly kind: 'node-online'; readonly node: string}
   /** Lets a node's pvestatd continue after `pvestatd-hang`. */

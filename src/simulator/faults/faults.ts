@@ -11,6 +11,7 @@ import {
   type TaskFaultSpec,
 } from './fault.js'
 import {pathPattern} from './path-pattern.js'
+import {damageBackup, verifyBackups} from './storage-faults.js'
 
 import type {InterferedRequest, Interruption} from '../http/server.js'
 import type {TaskFault, TaskStart} from '../kernel/tasks.js'
@@ -94,6 +95,16 @@ export class Faults {
 
       case 'tickets-expired': {
         expireTickets(this.world)
+        break
+      }
+
+      case 'backup-damage': {
+        damageBackup(this.world, spec)
+        break
+      }
+
+      case 'backup-verify': {
+        verifyBackups(this.world, spec.storage)
         break
       }
 

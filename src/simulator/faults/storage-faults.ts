@@ -1,7 +1,10 @@
 import {type StorageRecord, volumeKey} from '../kernel/state.js'
-import {FaultError} from './fault.js'
+import {FaultError, type FaultEvent} from './fault.js'
 
 import type {World} from '../kernel/world.js'
+
+/** How much of an archive is left after each kind of damage. */
+const REMAINING_SHARE = {truncated: 0.1, 'bit-flip': 1, empty: 0}
 
 /** Stops the server of a network storage. @throws FaultError for other storages */
 export function takeOffline(world: World, id: string): void {
@@ -43,6 +46,31 @@ function swapFilesystem(world: World, storage: StorageRecord): void {
   for (const volume of appearing) volumes.put(volumeKey(volume), volume)
   const hidden = {totalBytes, usedBytes, filesystem: filesystem ?? storage.storage, volumes: vanishing}
   world.store.of('storages').update(storage.storage, {...space, hidden})
+}
+
+/** Damages the newest backup of a guest for good. @throws FaultError if there is none */
+export function damageBackup(
+  world: World,
+  {vmid, storage, damage = 'truncated'}: FaultEvent & {kind: 'backup-damage'},
+): void {
+  const volumes = world.store.of('volumes')
+  const [newest] = [...volumes.values()]
+    .filter((volume) => volume.content === 'backup' && volume.vmid === vmid)
+    .filter((volume) => storage === undefined || volume.storage === storage)
+    .sort((a, b) => b.ctime - a.ctime)
+  if (!newest) throw new FaultError('not-found', `guest ${vmid} has no backup on ${storage ?? 'any storage'}`)
+  const share = newest.format.startsWith('pbs-') ? 1 : REMAINING_SHARE[damage]
+  const size = Math.floor(newest.size * share)
+  volumes.update(volumeKey(newest), {damage, size, used: size})
+}
+
+/** Lets a backup server verify all snapshots. @throws FaultError for other storages */
+export function verifyBackups(world: World, id: string): void {
+  storageOfType(world, id, ['pbs'])
+  const volumes = world.store.of('volumes')
+  for (const [key, {damage, storage}] of volumes.entries()) {
+    if (storage === id) volumes.update(key, {verification: damage ? 'failed' : 'ok', verifiedAt: world.clock.now()})
+  }
 }
 
 function storageOfType(world: World, id: string, types: readonly string[]): StorageRecord {

@@ -1,4 +1,4 @@
-import type {ClusterFault} from '../faults/fault.js'
+import type {BackupDamage, ClusterFault} from '../faults/fault.js'
 import type {Json} from './pve-error.js'
 
 /**
@@ -238,6 +238,10 @@ export interface StorageRecord {
   readonly filesystem?: string
   /** Set if the login of a `pbs` storage has only the role `DatastoreBackup` on its server, and so cannot delete. */
   readonly isCreateOnly?: boolean
+  /** Set if the server of a `pbs` storage verifies each new snapshot. */
+  readonly verifyNew?: boolean
+  /** Set if the nodes have no password for a `pbs` storage. */
+  readonly lacksPassword?: boolean
   /** Nodes without the storage's volume group or pool. */
   readonly missingOn?: readonly string[]
   /** Set if the server of a network storage does not answer. */
@@ -278,7 +282,10 @@ export interface VolumeRecord {
   readonly protected?: boolean
   /** Backup servers only: result of the last verification. */
   readonly verification?: 'failed' | 'ok'
-  /** Backup servers only: fingerprint of the encryption key. */
+  /** Time of that verification in epoch seconds; default: `ctime`. */
+  readonly verifiedAt?: number
+  readonly damage?: BackupDamage
+  /** Backup servers only: fingerprint of the encryption key, or `1` if it has none. */
   readonly encrypted?: string
   /** Contents that only the simulator knows, e.g. of a template archive or a backup. */
   readonly inside?: Json

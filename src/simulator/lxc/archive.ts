@@ -1,3 +1,4 @@
+import {damageLine} from '../backup/damage.js'
 import {die, type Json} from '../kernel/pve-error.js'
 import {checkActivation} from '../storage/activation.js'
 import {volumePath} from '../storage/volume-path.js'
@@ -65,7 +66,7 @@ export interface Source {
 
 /**
  * Extracts an archive, as far as the task log shows it.
- * @throws PveError 500 with the failed command if the file is not an archive, or too large
+ * @throws PveError 500 with the failed command if the file is not an archive, damaged, or too large
  */
 export function unpack(
   world: World,
@@ -76,19 +77,25 @@ export function unpack(
 ): ArchiveContents {
   const contents = archiveContents(archive)
   log(`extracting archive '${volumePath(world, archive)}'`)
-  if (contents.isBroken || !hasRoom) {
-    log(contents.isBroken ? 'tar: This does not look like a tar archive' : 'tar: Cannot write: No space left on device')
-    log(
-      contents.isBroken
-        ? 'tar: Error is not recoverable: exiting now'
-        : 'tar: Exiting with failure status due to previous errors',
-    )
+  const errors = tarErrors(archive, hasRoom)
+  if (errors.length > 0) {
+    for (const line of errors) log(line)
     die(`command '${tarCommand(archive.volid, vmid, Number(config['unprivileged'] ?? 0) === 1)}' failed: exit code 2`)
   }
 
   const read = Math.ceil(contents.dataBytes / TAR_RECORD) * TAR_RECORD
   log(`Total bytes read: ${read} (${(read / MIB).toFixed(1)}MiB, 110MiB/s)`)
   return contents
+}
+
+function tarErrors(archive: VolumeRecord, hasRoom: boolean): readonly string[] {
+  const fatal = 'tar: Error is not recoverable: exiting now'
+  if (archiveContents(archive).isBroken) return ['tar: This does not look like a tar archive', fatal]
+  const damage = damageLine(archive)
+  if (damage?.endsWith('crc error')) return [damage, 'tar: Child returned status 1', fatal]
+  if (damage !== undefined) return [damage, 'tar: Unexpected EOF in archive', 'tar: Unexpected EOF in archive', fatal]
+  if (hasRoom) return []
+  return ['tar: Cannot write: No space left on device', 'tar: Exiting with failure status due to previous errors']
 }
 
 function tarCommand(volid: string, vmid: number, unprivileged: boolean): string {

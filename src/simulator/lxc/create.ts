@@ -1,3 +1,4 @@
+import {checkReadable} from '../backup/damage.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {backupContents, rawLxcLines, type BackupContents} from '../guest/backup-contents.js'
 import {isHaManaged} from '../guest/ha-request.js'
@@ -286,6 +287,7 @@ function recover(call: Call, task: Task, plan: Plan): Recovered {
   const {world, node} = call
   task.log(`recovering backed-up configuration from '${plan.archive}'`)
   const archive = findArchive(world, plan.archive, node)
+  checkReadable(world, archive)
   const contents = backupContents(archive)
   if (contents?.type !== 'lxc') die(`archive '${plan.archive}' does not contain a container configuration`)
   for (const [key, value] of Object.entries(contents.config)) {

@@ -1,4 +1,4 @@
-import {createHash} from 'node:crypto'
+import {createHash, randomBytes} from 'node:crypto'
 
 import {die} from '../kernel/pve-error.js'
 import {isActiveOn} from './activation.js'
@@ -73,6 +73,7 @@ export function newStorage(world: World, storage: string, type: string, params: 
     type,
     config,
     order,
+    ...(type === 'pbs' && params['password'] === undefined && {lacksPassword: true}),
     ...(missing.length > 0 && {missingOn: missing}),
     ...space(world, type, config, storage, node),
   }
@@ -164,13 +165,18 @@ function readOptions(type: string, params: Params): {[option: string]: PropertyR
     if (NOT_OPTIONS.has(option) || value === undefined || value === null) continue
     if (optionKind(type, option) === 'unknown') die(`unexpected property '${option}'`)
     // Of a key, the configuration has the fingerprint (docs/proxmox/backups.md, "Encryption keys").
-    if (option === 'encryption-key') options[option] = /"fingerprint":\s*"([^"]+)"/.exec(String(value))?.[1] ?? 1
+    if (option === 'encryption-key') options[option] = keyFingerprint(String(value))
     if (SECRET_OPTIONS.has(option)) continue
     const text = Array.isArray(value) ? value.join(',') : String(value)
     options[option] = BOOLEANS.has(option) ? (/^(?:1|on|true|yes)$/i.test(text) ? 1 : 0) : checked(type, option, text)
   }
 
   return options
+}
+
+function keyFingerprint(key: string): number | string {
+  if (key === 'autogen') return randomBytes(32).toString('hex').match(/../g)!.join(':')
+  return /"fingerprint":\s*"([^"]+)"/.exec(key)?.[1] ?? 1
 }
 
 function checked(type: string, option: string, value: string): string {

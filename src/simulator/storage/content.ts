@@ -13,6 +13,8 @@ import type {World} from '../kernel/world.js'
 type Entry = {[key: string]: Json}
 
 const FILE_BLOCK = 4096
+/** What the result of a verification adds to a manifest, measured on Proxmox Backup Server 4.1. */
+const VERIFICATION_BYTES = 72
 
 /** The present content type of a volume: disks belong to VMs, unless their owner is a container. */
 export function contentOf(world: World, volume: VolumeRecord): string {
@@ -62,23 +64,31 @@ function listEntry(storage: StorageRecord, volume: VolumeRecord, content: string
 
   if (content !== 'backup') return base
   const {name} = parseVolumeName(storage, volid.slice(storage.storage.length + 1))
-  return {
+  const entry = {
     ...base,
     subtype:
       /^vzdump-(qemu|lxc)-/.exec(name)?.[1] ??
       /^(vm|ct)\//.exec(name)?.[1]?.replace('vm', 'qemu').replace('ct', 'lxc') ??
       'unknown',
     ...(vmid !== undefined && {vmid}),
-    ...(notes !== undefined && notes !== '' && {notes: storage.type === 'pbs' ? notes : notes.split('\n', 1)[0]!}),
     ...(volume.protected && {protected: 1}),
-    ...(storage.type === 'pbs' && serverFacts(volume)),
+  }
+  // All further values of a snapshot come from its manifest.
+  if (storage.type === 'pbs' && volume.damage === 'empty') return {...entry, size: 1}
+  return {
+    ...entry,
+    ...(notes !== undefined && notes !== '' && {notes: notes.split('\n', 1)[0]!}),
+    ...(storage.type === 'pbs' && serverFacts(storage, volume)),
   }
 }
 
-/** Values that only backup servers report. */
-function serverFacts({encrypted, verification, volid}: VolumeRecord): Entry {
-  const upid = `UPID:pbs:00000001:00000001:00000001:0:verify:${volid}:root@pam:`
+/** Values that backup servers report. The size includes the manifest, which holds the notes and the verification. */
+function serverFacts({config}: StorageRecord, volume: VolumeRecord): Entry {
+  const {ctime, encrypted, notes = '', size, verification, verifiedAt = ctime} = volume
+  const time = verifiedAt.toString(16).toUpperCase().padStart(8, '0')
+  const upid = `UPID:pbs:00000001:00000001:00000001:${time}:verify:${config['datastore']}:root@pam:`
   return {
+    size: size + Buffer.byteLength(notes) + (verification === undefined ? 0 : VERIFICATION_BYTES),
     ...(encrypted !== undefined && {encrypted}),
     ...(verification !== undefined && {verification: {state: verification, upid}}),
   }

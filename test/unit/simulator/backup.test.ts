@@ -123,6 +123,7 @@ describe('simulated backups', () => {
       await api.call('POST', '/storage', {
         storage: 'pbs',
         type: 'pbs',
+        password: 'secret',
         server: 'backup',
         datastore: 'main',
         username: 'u@pbs',

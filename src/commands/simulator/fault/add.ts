@@ -4,6 +4,7 @@ import {countFlag, durationFlag, diskSizeFlag} from '../../../cli/flags.js'
 import {SimulatorCommand, simulatorFlags} from '../../../cli/simulator/simulator-command.js'
 import {describeFault, type FaultRow, faultRow} from '../../../simulator/faults/fault-row.js'
 import {FAULT_KINDS, faultSpec} from '../../../simulator/faults/fault-options.js'
+import {BACKUP_DAMAGES} from '../../../simulator/faults/fault.js'
 import {faultsOfInstance} from '../../../simulator/instance/instance.js'
 
 export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
@@ -18,7 +19,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
     'Simulated request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat a simulated fault, use --nth, --times or --always.',
     'Simulated task faults (task-fail, task-hang, task-kill, task-warn) affect the first running task that matches --type, --vmid and --node. The simulated fault worker-fail prevents a matching Proxmox VE task from starting.',
     'Simulated cluster faults last until you clear them: lock, agent-refusal, bad-update, storage-full, storage-offline, storage-unmounted, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
-    'The simulated faults tickets-expired, node-online and pvestatd-resume are one-time events.',
+    'The simulated faults backup-damage, backup-verify, tickets-expired, node-online and pvestatd-resume are one-time events.',
     'Stopping or resetting the simulator clears all faults.',
   ].join('\n\n')
   static override examples = [
@@ -85,6 +86,9 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
       description: 'Storage that the simulated fault applies to.',
       helpValue: 'STORAGE',
     }),
+    damage: Flags.option({options: BACKUP_DAMAGES})({
+      description: 'What a simulated `backup-damage` fault does to the newest backup of a guest. Default: truncated.',
+    }),
     free: diskSizeFlag({
       description: 'Free space that a `storage-full` fault leaves on the simulated storage. Default: 0.',
     }),
@@ -94,9 +98,10 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   override async run(): Promise<FaultRow> {
     const {args, flags} = await this.parse(SimulatorFaultAdd)
     const {always, free, name, seconds, times} = flags
-    const {command, data, every, lock, method, node, nth, path, status, storage, text, type, vmid, when} = flags
+    const {command, damage, data, every, lock, method, node, nth, path, status, storage, text, type, vmid, when} = flags
     const options = {
       command,
+      damage,
       data,
       every,
       lock,

@@ -51,6 +51,9 @@ export const storageRoutes: Routes = {
 
       const config = updatedConfig(storage, call.params, call.list('delete'))
       world.store.of('storages').put(id, withEsxiLogin(world, {...storage, config}, call.text('password')))
+      const lacksPassword = call.list('delete').includes('password')
+      if (storage.type === 'pbs' && (lacksPassword || call.text('password') !== undefined))
+        world.store.of('storages').update(id, {lacksPassword})
       return {storage: id, type: storage.type}
     }
 

@@ -6,6 +6,8 @@ import {storagesFixture} from '../helpers/storages-fixture.js'
 import {RELEASES} from '../helpers/releases.js'
 
 const GIB = 2 ** 30
+/** A backup server counts the notes in the size of a snapshot. */
+const NOTES_BYTES = 22
 
 describe('storage', () => {
   let cluster: TestCluster
@@ -99,7 +101,7 @@ describe('storage', () => {
         guest: 'web',
         guestType: 'qemu',
         createdAt: '2026-01-02T03:04:05.000Z',
-        notes: 'web\nbefore the upgrade',
+        notes: 'web',
         protected: true,
       })
       expect(machine).not.to.have.any.keys('node', 'usedBytes')
@@ -124,7 +126,10 @@ describe('storage', () => {
       expect(at('files', 'pve2').volumes).to.have.all.keys('images')
       expect(at('thin', 'pve1').volumes).to.deep.equal({images: {count: 1, sizeBytes: 4 * GIB}})
       expect(at('tank', 'pve2')).to.deep.include({type: 'zfspool', volumes: {}})
-      expect(at('vault')).to.deep.include({type: 'pbs', volumes: {backup: {count: 2, sizeBytes: 9 * GIB}}})
+      expect(at('vault')).to.deep.include({
+        type: 'pbs',
+        volumes: {backup: {count: 2, sizeBytes: 9 * GIB + NOTES_BYTES}},
+      })
 
       const guests = by('vmid', await done('storage', 'usage', '--by-guest'))
       expect([...guests.keys()]).to.deep.equal([100, 101, 102, 200, 201, 900])
@@ -134,7 +139,7 @@ describe('storage', () => {
         type: 'qemu',
         node: 'pve1',
         disks: {count: 1, sizeBytes: 8 * GIB, usedBytes: 4 * GIB},
-        backups: {count: 1, sizeBytes: 8 * GIB},
+        backups: {count: 1, sizeBytes: 8 * GIB + NOTES_BYTES},
         newestBackupAt: '2026-01-02T03:04:05.000Z',
         storages: ['files', 'vault'],
       })

@@ -1,42 +1,10 @@
-/** Local time in a time zone. */
-export interface LocalTime {
-  readonly year: number
-  /** 1 is January. */
-  readonly month: number
-  readonly day: number
-  readonly hour: number
-  readonly minute: number
-  readonly second: number
-}
-
-/** By time zone, because creating a format costs far more than using it. */
-const offsetFormats = new Map<string, Intl.DateTimeFormat>()
+import {clockOf, type ZonedTime} from '../../domain/time/zone.js'
 
 const pad = (value: number, digits = 2): string => String(value).padStart(digits, '0')
 
 /** @param epoch seconds */
-export function localTime(epoch: number, timezone: string): LocalTime {
-  const date = new Date((epoch + zoneOffset(epoch, timezone)) * 1000)
-  return {
-    year: date.getUTCFullYear(),
-    month: date.getUTCMonth() + 1,
-    day: date.getUTCDate(),
-    hour: date.getUTCHours(),
-    minute: date.getUTCMinutes(),
-    second: date.getUTCSeconds(),
-  }
-}
-
-/** Offset of a time zone from UTC, in seconds. */
-export function zoneOffset(epoch: number, timezone: string): number {
-  if (/^(?:Etc\/)?(?:GMT|UTC)$/.test(timezone)) return 0
-  const format =
-    offsetFormats.get(timezone) ?? new Intl.DateTimeFormat('en-US', {timeZone: timezone, timeZoneName: 'longOffset'})
-  offsetFormats.set(timezone, format)
-  const text = format.format(epoch * 1000)
-  const match = /GMT([+-])(\d\d):(\d\d)/.exec(text)
-  if (!match) return 0
-  return (match[1] === '-' ? -1 : 1) * (Number(match[2]) * 3600 + Number(match[3]) * 60)
+export function localTime(epoch: number, timezone: string): ZonedTime {
+  return clockOf(timezone)(epoch)
 }
 
 /** The time in the format of task logs: `2026-11-21 10:44:02`. */
@@ -56,7 +24,7 @@ export function duration(seconds: number): string {
 }
 
 /** Year and number of the ISO week. */
-export function isoWeek({year, month, day}: LocalTime): string {
+export function isoWeek({year, month, day}: ZonedTime): string {
   const date = new Date(Date.UTC(year, month - 1, day))
   // the week belongs to the year of its Thursday
   date.setUTCDate(date.getUTCDate() + 4 - (date.getUTCDay() || 7))

@@ -1,4 +1,6 @@
-import {isoWeek, localTime, type LocalTime} from './local-time.js'
+import {isoWeek, localTime} from './local-time.js'
+
+import type {ZonedTime} from '../../domain/time/zone.js'
 
 export type PruneMark = 'keep' | 'protected' | 'remove' | 'renamed'
 
@@ -114,7 +116,7 @@ function applyRule(
   }
 }
 
-function periodOf(rule: Exclude<(typeof RULES)[number], 'last'>, time: LocalTime): string {
+function periodOf(rule: Exclude<(typeof RULES)[number], 'last'>, time: ZonedTime): string {
   const {year, month, day, hour} = time
   switch (rule) {
     case 'hourly': {

@@ -28,6 +28,27 @@ export interface FaultOptions {
 
 type Option = keyof FaultOptions
 
+/** All options, in the order in which a fault shows them. */
+const OPTIONS: readonly Option[] = [
+  'command',
+  'damage',
+  'data',
+  'every',
+  'lock',
+  'method',
+  'node',
+  'nth',
+  'path',
+  'status',
+  'storage',
+  'text',
+  'type',
+  'vmid',
+  'when',
+  'times',
+  'seconds',
+  'freeBytes',
+]
 const COUNTED = ['nth', 'every', 'times'] as const
 const REQUEST = ['method', 'path', 'node', ...COUNTED] as const
 const TASK = ['type', 'vmid', 'node', ...COUNTED] as const
@@ -70,12 +91,12 @@ export const FAULT_KINDS = Object.keys(KINDS) as FaultKind[]
 const flagOf = (option: string): string => `--${option === 'freeBytes' ? 'free' : option}`
 
 /**
- * Creates a fault from options.
+ * Creates a fault from options. Other properties, such as global flags, are ignored.
  * @returns `usage` for an unsupported or missing option
  */
 export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultSpec, Failure> {
   const {needs = [], takes = []} = KINDS[kind]
-  const given = Object.entries(options).filter(([, value]) => value !== undefined)
+  const given = OPTIONS.map((option) => [option, options[option]] as const).filter(([, value]) => value !== undefined)
   const missing = needs.find((option) => options[option] === undefined)
   if (missing !== undefined)
     return err(
@@ -83,7 +104,7 @@ export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultS
         hint: 'See what each takes: homelab simulator fault add --help',
       }),
     )
-  const wrong = given.find(([option]) => ![...needs, ...takes].includes(option as Option))
+  const wrong = given.find(([option]) => ![...needs, ...takes].includes(option))
   if (wrong) {
     const possible = [...needs, ...takes].map(flagOf)
     return err(

@@ -98,23 +98,8 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   override async run(): Promise<FaultRow> {
     const {args, flags} = await this.parse(SimulatorFaultAdd)
     const {always, free, name, seconds, times} = flags
-    const {command, damage, data, every, lock, method, node, nth, path, status, storage, text, type, vmid, when} = flags
     const options = {
-      command,
-      damage,
-      data,
-      every,
-      lock,
-      method,
-      node,
-      nth,
-      path,
-      status,
-      storage,
-      text,
-      type,
-      vmid,
-      when,
+      ...flags,
       times: always ? ('always' as const) : times,
       seconds: seconds === undefined ? undefined : seconds / 1000,
       freeBytes: free,

@@ -94,6 +94,7 @@ const TOPICS = [
     'backup',
     'snapshot',
     'job',
+    'audit',
   ],
   ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]

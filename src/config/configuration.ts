@@ -48,6 +48,8 @@ export interface ContextSettings {
   readonly defaults: CreationDefaults
   /** Overrides of the defaults, by node. */
   readonly nodes: Readonly<Record<string, CreationDefaults>>
+  /** Findings of the backup audit that are intended: `CODE` or `CODE:GUEST`. */
+  readonly auditIgnore?: readonly string[]
   /** Maximum fraction of a node's memory to allocate to guests (1 means all); see `PlacementPolicy`. */
   readonly memoryCeiling?: number
   /** SSH settings, for the few tasks that the API cannot do. */

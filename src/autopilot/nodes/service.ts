@@ -32,7 +32,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {asRoot} from '../programs/guest-programs.js'
 import {ProgramInstaller} from '../updates/installer.js'
-import {BackupCoverageService} from '../../services/backup/coverage.js'
+import {BackupAuditService} from '../../services/audit/audit.js'
 import {DrainService, type DrainSettings} from '../../services/migration/drain.js'
 import {MaintenanceMode} from '../../services/migration/maintenance.js'
 import {ReturnService} from '../../services/migration/return.js'
@@ -306,14 +306,14 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
     const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
-    const names = guests.map(({vmid}) => `vmid=${vmid}`)
     return this.pve
-      .service(BackupCoverageService)
-      .report({names, selectors: [], maxAgeSeconds, templates: false})
+      .service(BackupAuditService)
+      .audit({vmids: guests.map(({vmid}) => vmid)})
       .map((report) =>
         report.guests
           .filter(
-            ({coverage, newest}) => coverage !== 'ok' || (newest !== undefined && suspectBackups.has(newest.volume)),
+            ({ageSeconds = Infinity, codes, newest}) =>
+              ageSeconds > maxAgeSeconds || codes.includes('no-disks') || suspectBackups.has(newest?.volume ?? ''),
           )
           .map((guest) => nameOf(guest)),
       )

@@ -28,6 +28,10 @@ export interface View<Row = never> {
   readonly nameKey?: string
   /** Like `nameKey`, if the name consists of more than one field. */
   readonly nameOf?: (row: Row) => string
+  /** Text above the table. `--no-header` omits it, and the footer too. */
+  readonly headline?: string
+  /** Text below the table. */
+  readonly footer?: string
   /** Message on stderr for an empty list: `no VMs found`. */
   readonly empty?: string
   /** Complete text for users, instead of a table. If empty, nothing is printed. */

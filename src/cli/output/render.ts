@@ -84,31 +84,60 @@ export async function render<Row>(
       return ok(sorted.value.map((row) => `${printable(view.nameOf?.(row) ?? nameOf(row, view.nameKey))}\n`).join(''))
 
     case 'table': {
-      if (view.text !== undefined) {
-        const safe = printableLines(view.text === '' || view.text.endsWith('\n') ? view.text : `${view.text}\n`)
-        const text = view.verbatim === true ? safe : wrapProse(safe, options.terminalWidth)
-        return ok(options.colored === true && view.paint !== undefined ? await view.paint(text) : text)
-      }
-
+      if (view.text !== undefined) return ok(await renderText(view.text, view, options))
       const isList = view.rows !== undefined || Array.isArray(value)
       if (!isList) return ok(renderFields(rows[0] as Row, selected.value))
-      return ok(
-        renderTable(sorted.value, selected.value, {
-          header: options.header,
-          mayDrop: options.columns === undefined,
-          ...(options.terminalWidth === undefined || options.wide === true ? {} : {maxWidth: options.terminalWidth}),
-          ...(options.colored === true && {paint: await stateColors()}),
-        }),
-      )
+      const table = renderTable(sorted.value, selected.value, {
+        header: options.header,
+        mayDrop: options.columns === undefined,
+        ...(options.terminalWidth === undefined || options.wide === true ? {} : {maxWidth: options.terminalWidth}),
+        ...(options.colored === true && {paint: await stateColors()}),
+      })
+      if (!options.header) return ok(table)
+      const parts = [
+        await renderText(view.headline ?? '', view, options),
+        table,
+        await renderText(view.footer ?? '', view, options),
+      ]
+      return ok(parts.filter((part) => part !== '').join('\n'))
     }
   }
+}
+
+async function renderText<Row>(raw: string, view: View<Row>, options: RenderOptions): Promise<string> {
+  const safe = printableLines(raw === '' || raw.endsWith('\n') ? raw : `${raw}\n`)
+  const text = view.verbatim === true ? safe : wrapProse(safe, options.terminalWidth)
+  return options.colored === true && view.paint !== undefined && text !== '' ? view.paint(text) : text
 }
 
 const STATE_FIELD = /(status|state|outcome|health)$/i
 const STATE_COLORS = {
   green: ['active', 'available', 'enabled', 'healthy', 'ok', 'online', 'running', 'started', 'verified'],
-  yellow: ['degraded', 'maintenance', 'paused', 'pending', 'prelaunch', 'stale', 'suspended', 'unknown', 'warnings'],
-  red: ['broken', 'critical', 'damaged', 'error', 'expired', 'failed', 'full', 'missing', 'offline', 'unavailable'],
+  yellow: [
+    'degraded',
+    'maintenance',
+    'paused',
+    'pending',
+    'prelaunch',
+    'stale',
+    'suspended',
+    'unknown',
+    'warning',
+    'warnings',
+  ],
+  red: [
+    'broken',
+    'critical',
+    'damaged',
+    'error',
+    'expired',
+    'failed',
+    'full',
+    'missing',
+    'offline',
+    'problem',
+    'unavailable',
+  ],
   gray: ['disabled', 'inactive', 'stopped'],
 } as const
 

@@ -63,6 +63,10 @@ const creation = {
 const defaults = z.strictObject(creation)
 const nodes = z.record(z.string(), defaults)
 
+const audit = {
+  ignore: optional(z.array(z.string()), 'Findings that are intended, each as `CODE` or `CODE:GUEST`.'),
+}
+
 const placement = {
   memoryCeiling: optional(
     z.int().check(z.minimum(1), z.maximum(1000)),
@@ -109,6 +113,7 @@ const context = z.strictObject({
     'Default settings for new guests in this cluster. The `defaults` for a specific cluster override the top-level `defaults`.',
   ),
   nodes: optional(nodes, 'Default settings for new guests on individual nodes of this cluster, by node name.'),
+  audit: optional(z.strictObject(audit), 'Settings for `backup audit`, and for the backup checks of `doctor`.'),
   placement: optional(z.strictObject(placement), 'Limits that apply when homelab chooses a node for a guest.'),
   ssh: optional(z.strictObject(ssh), 'SSH settings for the commands that connect to a node.'),
 })
@@ -185,6 +190,7 @@ export function knownKeys(path: readonly PropertyKey[]): readonly string[] {
   if (top === 'images') return Object.keys(image)
   if (third === 'token') return ['id', 'secret', 'secretFile', 'secretEnv', 'secretCommand']
   if (third === 'ssh') return Object.keys(ssh)
+  if (third === 'audit') return Object.keys(audit)
   if (third === 'placement') return Object.keys(placement)
   if (third === 'defaults' || third === 'nodes') return creationKeys
   return Object.keys(context.shape)

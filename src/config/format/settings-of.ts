@@ -57,6 +57,7 @@ function contextOf(name: string, raw: RawContext, folders: Folders): ContextSett
     ...(login !== undefined && {login}),
     defaults: creationOf(raw.defaults ?? {}),
     nodes: mapValues(raw.nodes ?? {}, creationOf),
+    ...(raw.audit?.ignore !== undefined && {auditIgnore: raw.audit.ignore}),
     ...(raw.placement?.memoryCeiling !== undefined && {memoryCeiling: raw.placement.memoryCeiling / 100}),
     ...(raw.ssh !== undefined && {ssh: sshOf(raw.ssh, folders)}),
   }

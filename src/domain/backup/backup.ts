@@ -28,6 +28,10 @@ export interface Backup {
   readonly verified?: boolean
   /** True if the backup is encrypted. Backup servers only. */
   readonly encrypted?: boolean
+  /** The fingerprint of the encryption key, if the backup server knows it. */
+  readonly keyFingerprint?: string
+  /** True if the login may not read the backup. Its size, notes and verification are then unknown. */
+  readonly detailsHidden?: true
   readonly storage: string
   /** The node that has the backup. For a shared storage, any of its nodes. */
   readonly node: string

@@ -21,9 +21,6 @@ export function vmCreationTime({meta}: Readonly<Record<string, unknown>>): numbe
   return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
 }
 
-/** `unknown`: no backup was found, but not all storages could be listed, or the owner of a backup could not be verified. */
-export type Coverage = 'none' | 'ok' | 'old' | 'unknown'
-
 export function excludedDisks(type: GuestType, config: Readonly<Record<string, unknown>>): ExcludedDisk[] {
   return Object.entries(config)
     .filter(([key]) => isDiskKey(type, key))
@@ -92,17 +89,9 @@ export function isUsable({
   )
 }
 
-/**
- * Rates the backup coverage of a guest by the age of its newest backup.
- * @param complete true if all storages could be listed
- */
-export function coverageOf(
-  ageSeconds: number | undefined,
-  maxAgeSeconds: number | undefined,
-  complete: boolean,
-): Coverage {
-  if (ageSeconds === undefined) return complete ? 'none' : 'unknown'
-  return maxAgeSeconds !== undefined && ageSeconds > maxAgeSeconds ? (complete ? 'old' : 'unknown') : 'ok'
+/** Rewrites a Proxmox disk option so that the disk is included in backups. */
+export function withBackup(value: string): string {
+  return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
 }
 
 function isOn(value: unknown): boolean {

@@ -1,7 +1,14 @@
+import {defined} from '../defined.js'
+import {splitCommand} from '../text/split-command.js'
+
 /** The backup of one guest in the log of a task. */
 export interface GuestInLog {
   readonly state: 'done' | 'failed' | 'running'
   readonly error?: string
+  /** The message of the program that failed, if `error` has only its exit code or a broken pipe. */
+  readonly cause?: string
+  /** True if the VM has a guest agent, but the agent did not freeze the file systems. */
+  readonly isUnfrozen?: true
   /** Path of the archive, or `ct/200/…` on a backup server. */
   readonly archive?: string
   /** The archive is complete, even if the task failed afterwards. */
@@ -12,11 +19,17 @@ export interface GuestInLog {
 
 export interface BackupLog {
   readonly guests: ReadonlyMap<number, GuestInLog>
+  /** The options of the logged command line by their API names, with the guests as `vmid`. */
+  readonly options?: ReadonlyMap<string, string>
   /** True while the task waits for another backup on the node. */
   readonly waiting: boolean
   /** The failure of the whole task. */
   readonly error?: string
 }
+
+const COMMAND_LINE = 'INFO: starting new backup job: vzdump '
+/** vzdump logs the error output of tar, the compressors and the backup client as INFO, or without a level. */
+const COMPLAINT = /^(?:INFO: )?(?:Error: |(?:zstd|gzip|pigz|lzop): |tar: .*: Cannot )|^(?:INFO|ERROR): rsync: /
 
 type Entry = {-readonly [K in keyof GuestInLog]: GuestInLog[K]}
 
@@ -26,11 +39,16 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
   let current: Entry | undefined
   let waiting = false
   let error: string | undefined
+  let options: Map<string, string> | undefined
+  let complaint: string | undefined
   for (const line of lines) {
+    if (line.startsWith(COMMAND_LINE)) options ??= optionsOf(line.slice(COMMAND_LINE.length))
+    if (COMPLAINT.test(line)) complaint ??= line.replace(/^INFO: /, '').trim()
     if (/^INFO: trying to get global lock - waiting/.test(line)) waiting = true
     else if (/^INFO: got global lock|^INFO: starting new backup job/.test(line)) waiting = false
     const started = /^INFO: Starting Backup of VM (\d+)/.exec(line)
     if (started !== null) {
+      complaint = undefined
       current = {state: 'running', complete: false}
       guests.set(Number(started[1]), current)
       continue
@@ -40,6 +58,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
     if (failed !== null) {
       const entry = guests.get(Number(failed[1])) ?? {state: 'failed', complete: false}
       Object.assign(entry, {state: 'failed', error: (failed[2] ?? '').trim()})
+      if (complaint !== undefined && /exit code \d+$|Broken pipe$/.test(line.trim())) entry.cause = complaint
       guests.set(Number(failed[1]), entry)
       continue
     }
@@ -56,7 +75,20 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
     if (current !== undefined) readDetail(current, line)
   }
 
-  return {guests, waiting, ...(error !== undefined && {error})}
+  return {guests, waiting, ...defined({error, options})}
+}
+
+/** Parses `101 102 --storage nas --quiet 1`. Every option has a value. */
+function optionsOf(text: string): Map<string, string> {
+  const words = splitCommand(text) ?? []
+  const vmids: string[] = []
+  const options = new Map<string, string>()
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    if (word.startsWith('--')) options.set(word.slice(2), words.shift() ?? '')
+    else vmids.push(word)
+  }
+
+  return options.set('vmid', vmids.join(','))
 }
 
 function readDetail(entry: Entry, line: string): void {
@@ -64,6 +96,8 @@ function readDetail(entry: Entry, line: string): void {
   if (archive !== undefined) entry.archive = archive
   // vzdump logs this line once the archive has its final name.
   if (/^INFO: archive file size: /.test(line)) entry.complete = true
+  if (/agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/.test(line))
+    entry.isUnfrozen = true
   const percent = /^INFO:\s+(\d{1,3})%/.exec(line)?.[1]
   if (percent !== undefined) entry.fraction = Math.min(1, Number(percent) / 100)
 }

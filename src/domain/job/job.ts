@@ -149,7 +149,7 @@ const FLAGS: ReadonlySet<string> = new Set(['all', 'enabled', 'protected', 'repe
 const DEFAULTS = dictionary<string>({enabled: '1'})
 
 /** An option as text, in whatever form the server returns it. */
-function optionText(key: string, value: unknown): string | undefined {
+export function optionText(key: string, value: unknown): string | undefined {
   if (value === undefined || value === null || value === '') return DEFAULTS[key]
   if (FLAGS.has(key))
     return value === true || value === 1 || value === '1' ? '1' : DEFAULTS[key] === undefined ? undefined : '0'
@@ -179,6 +179,15 @@ export function guestsOfJob<G extends Pick<Guest, 'node' | 'pool' | 'vmid'>>(
       (job.node === undefined || job.node === node) &&
       (named === undefined ? !excluded.has(vmid) : named.has(vmid)) &&
       (named !== undefined || job.all || isIn(pool, job.pool)),
+  )
+}
+
+/** The jobs that start a task on a node. A job for all guests starts one even if it has no guest there. */
+export function jobsOnNode(jobs: readonly BackupJob[], node: string, guests: readonly Guest[]): BackupJob[] {
+  const local = guests.filter((guest) => guest.node === node)
+  const listsDeleted = ({vmids = []}: BackupJob) => vmids.some((vmid) => !guests.some((guest) => guest.vmid === vmid))
+  return jobs.filter(
+    (job) => (job.node ?? node) === node && (job.all || listsDeleted(job) || guestsOfJob(job, local).length > 0),
   )
 }
 

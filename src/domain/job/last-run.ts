@@ -1,6 +1,8 @@
+import type {BackupLog} from '../backup/log.js'
 import type {TaskState, TaskSummary} from '../task/task.js'
 import {parseCalendarEvent} from '../time/calendar-event.js'
 import {zonedNextRun} from '../time/zoned-run.js'
+import {optionText, type BackupJob} from './job.js'
 
 /** The last scheduled run of a job. */
 export interface JobRun {
@@ -11,58 +13,107 @@ export interface JobRun {
   readonly upids: readonly string[]
 }
 
-export interface ScheduledJob {
-  readonly id: string
-  readonly schedule?: string
-  readonly node?: string
-  /** Absent for jobs of all guests or of a pool. */
-  readonly vmids?: readonly number[]
+/** A `vzdump` task. `log` is absent if it could not be read. */
+export interface BackupTask extends TaskSummary {
+  readonly log?: BackupLog
 }
 
-/** The scheduler checks once a minute which jobs are due. */
-const LATEST_START_SECONDS = 90
-
+/** The scheduler checks once a minute which jobs are due, and a busy node is later still. */
+const LATEST_START_MS = 180_000
 const WORST_FIRST: readonly TaskState[] = ['failed', 'running', 'warnings', 'ok']
+const SELECTION = ['vmid', 'all', 'pool', 'exclude']
+/** Options that distinguish jobs with the same guests, storage and time. */
+const DETAILS = ['mode', 'compress', 'script', 'prune-backups', 'notes-template', 'protected']
+
+/** The first scheduled time after `afterMs`, in ms since 1970. Undefined if the schedule is invalid or has ended. */
+export function nextDue(
+  {schedule}: Pick<BackupJob, 'schedule'>,
+  afterMs: number,
+  timeZone: string,
+): number | undefined {
+  const event = parseCalendarEvent(schedule ?? '')
+  const seconds = event.isOk() ? zonedNextRun(event.value, Math.floor(afterMs / 1000), timeZone) : undefined
+  return seconds === undefined ? undefined : seconds * 1000
+}
+
+/** True if the job was due when the task started. */
+export function wasDue(job: BackupJob, {startedAt}: TaskSummary, timeZone: string): boolean {
+  const startMs = Date.parse(startedAt)
+  return (nextDue(job, startMs - LATEST_START_MS, timeZone) ?? Infinity) <= startMs
+}
+
+/** The storage that a task could not use. Such a task logs neither its options nor its guests. */
+export function failedStorage({exitStatus = ''}: TaskSummary): string | undefined {
+  return /^could not (?:activate storage|get storage information for) '([^']+)'/.exec(exitStatus)?.[1]
+}
 
 /**
- * The last run of each job. Tasks do not name their job, so they are matched by start time, user, node and guests. A task that
- * matches several jobs is ignored.
- * @param tasks newest first
+ * Finds the job of each task, and returns the tasks by job ID. Neither a task nor its log names the job, so the start
+ * time and the logged command line decide (docs/proxmox/backups.md, "Backup jobs"). The closest pairs are matched
+ * first, because a job may have been edited since. Manual backups match no job.
+ * @param tasks tasks that started together on one node
  */
-export function lastRuns(
-  jobs: readonly ScheduledJob[],
-  tasks: readonly TaskSummary[],
+export function matchTasks(
+  jobs: readonly BackupJob[],
+  tasks: readonly BackupTask[],
   timeZone: string,
-): ReadonlyMap<string, JobRun> {
-  const events = jobs.flatMap((job) => {
-    const event = job.schedule === undefined ? undefined : parseCalendarEvent(job.schedule)
-    return event?.isOk() === true ? [{job, event: event.value}] : []
-  })
-  const runs = new Map<string, JobRun>()
-  for (const {id: guest, node, startedAt, state, type, upid, user} of tasks) {
-    if (type !== 'vzdump' || user !== 'root@pam') continue
-    const started = Date.parse(startedAt) / 1000
-    const fitting = events.filter(
-      ({event, job}) =>
-        (job.node ?? node) === node &&
-        (guest === undefined || guest === '' || job.vmids?.includes(Number(guest)) === true) &&
-        (zonedNextRun(event, started - LATEST_START_SECONDS, timeZone) ?? Infinity) <= started,
-    )
-    const [only] = fitting
-    if (only === undefined || fitting.length > 1) continue
-    const run = runs.get(only.job.id)
-    if (run === undefined) runs.set(only.job.id, {startedAt, state, upids: [upid]})
-    else if (Date.parse(run.startedAt) / 1000 - started < LATEST_START_SECONDS && !sameNode(run, upid)) {
-      const worst = WORST_FIRST.find((candidate) => candidate === state || candidate === run.state) ?? state
-      runs.set(only.job.id, {startedAt, state: worst, upids: [...run.upids, upid]})
-    }
+): Map<string, BackupTask> {
+  const pairs = tasks.flatMap((task) => jobs.map((job) => ({job, task, distance: distanceOf(job, task, timeZone)})))
+  const possible = pairs.filter(({distance}) => distance < Infinity)
+  possible.sort((a, b) => a.distance - b.distance || Number(b.job.enabled) - Number(a.job.enabled))
+  const matched = new Map<string, BackupTask>()
+  const taken = new Set<BackupTask>()
+  for (const {job, task} of possible) {
+    if (matched.has(job.id) || taken.has(task)) continue
+    matched.set(job.id, task)
+    taken.add(task)
   }
 
-  return runs
+  return matched
 }
 
-/** A run has one task per node, so another task of the same node belongs to an earlier run. */
-function sameNode({upids}: JobRun, upid: string): boolean {
-  const nodeOf = (text: string) => text.split(':')[1]
-  return upids.some((known) => nodeOf(known) === nodeOf(upid))
+/** How much each kind of doubt counts against a match. One different detail counts 1. */
+const DOUBT = {otherGuests: 10, otherTime: 20, noCommandLine: 40}
+
+/** 0 for a perfect match, and Infinity if the job cannot have started the task. */
+function distanceOf(job: BackupJob, task: BackupTask, timeZone: string): number {
+  if (task.user !== 'root@pam' || (job.node ?? task.node) !== task.node) return Infinity
+  const isOnTime = wasDue(job, task, timeZone)
+  const options = task.log?.options
+  if (options === undefined) {
+    const storage = failedStorage(task)
+    if (!isOnTime) return Infinity
+    if (storage !== undefined) return (job.storage ?? storage) === storage ? DOUBT.otherGuests : Infinity
+    return task.id && job.vmids?.includes(Number(task.id)) === false ? Infinity : DOUBT.noCommandLine
+  }
+
+  if (options.get('quiet') !== '1' || options.get('storage') !== job.storage) return Infinity
+  const differs = (key: string) => optionText(key, job.options[key]) !== optionText(key, options.get(key))
+  const details = DETAILS.filter(differs).length
+  if (SELECTION.some(differs)) return isOnTime ? DOUBT.otherGuests + details : Infinity
+  // With `repeat-missed`, a job starts when its node comes back.
+  return isOnTime ? details : DOUBT.otherTime + details
+}
+
+/**
+ * Combines a job's tasks into its last run. Undefined if there is no task.
+ * @param tasks the job's newest task on each node
+ */
+export function lastRun(tasks: readonly TaskSummary[]): JobRun | undefined {
+  const newestMs = Math.max(...tasks.map(({startedAt}) => Date.parse(startedAt)))
+  const together = tasks.filter(({startedAt}) => newestMs - Date.parse(startedAt) < LATEST_START_MS)
+  const [startedAt] = together.map((task) => task.startedAt).sort()
+  const state = WORST_FIRST.find((candidate) => together.some((task) => task.state === candidate))
+  if (startedAt === undefined || state === undefined) return undefined
+  return {startedAt, state, upids: together.map(({upid}) => upid)}
+}
+
+/** What one node remembers of its tasks. */
+export interface NodeHistory {
+  /** The IANA time zone in which the node reads schedules. */
+  readonly timeZone: string
+  /** Tasks of all types, newest first. A node keeps between about 500 and 1,000. */
+  readonly tasks: readonly TaskSummary[]
+  /** By job ID, newest first: the tasks that are running, and the last one that has ended. */
+  readonly runs: ReadonlyMap<string, readonly BackupTask[]>
 }

@@ -86,17 +86,6 @@ export class JobRepository {
   }
 
   /**
-   * VMIDs of guests that no backup job includes; a disabled job counts too. `GET /cluster/backup-info/not-backed-up`
-   */
-  notBackedUp(): ResultAsync<number[], Failure> {
-    return requestAndParse(
-      'list the guests without a backup job',
-      () => this.connection.api.cluster['backup-info']['not-backed-up'].$get(),
-      records,
-    ).map((rows) => rows.flatMap((row) => asNumber(row.vmid) ?? []))
-  }
-
-  /**
    * The next runs of a schedule by the clock of the node that answers, in seconds since 1970; `GET
    * /cluster/jobs/schedule-analyze`. An invalid schedule fails with `invalid-parameter`.
    * @param after seconds since 1970

@@ -98,6 +98,13 @@ export class BackupRepository extends VolumeApi {
     )
   }
 
+  /** Lists backups without their details. It previews a prune that keeps everything, which needs only Datastore.Audit. */
+  listNames(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {
+    return this.prunePlan(node, storage, defined({keep: 'keep-all=1', vmid})).map((entries) =>
+      entries.map(({mark, ...entry}) => ({...entry, protected: mark === 'protected', detailsHidden: true})),
+    )
+  }
+
   /** `PUT …/content/{volume}`, needs Datastore.AllocateSpace or more. */
   change(
     node: string,
@@ -180,6 +187,7 @@ function volumeFrom(row: Fields): BackupVolume {
     verified: verification === undefined ? undefined : asText(verification.state) === 'ok',
     // For an encrypted backup, the API returns the key's fingerprint or 1.
     encrypted: name?.server === true ? !['0', undefined].includes(asText(row.encrypted)) : undefined,
+    keyFingerprint: asText(row.encrypted)?.includes(':') ? asText(row.encrypted) : undefined,
   })
 }
 

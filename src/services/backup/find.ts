@@ -1,5 +1,6 @@
 import type {VolumeFile} from '../../domain/file/file.js'
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {seesBackups, type Permissions} from '../../domain/access/permissions.js'
 import {
   newestFirst,
   parseBackupAddress,
@@ -15,8 +16,10 @@ import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
 import {fanOut} from '../operation/fan-out.js'
+import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
@@ -49,6 +52,15 @@ export interface BackupInventory {
 /** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
 export type BackupPlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'>
 
+export interface ListingOptions {
+  /** The login's privileges. With them, the list includes the backups that the login may not read. */
+  readonly permissions?: Permissions
+  readonly vmid?: number | undefined
+  /** The time limit for each storage and node. */
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal | undefined
+}
+
 /** Lists backups on all storages. */
 export class BackupInventoryService extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
@@ -60,7 +72,28 @@ export class BackupInventoryService extends Service {
   ): ResultAsync<BackupInventory, Failure> {
     return this.cluster
       .resources(undefined, places.storages ?? 'all')
-      .andThen((resources) => new ResultAsync(this.collect(resources, places, owners, signal)))
+      .andThen((resources) => new ResultAsync(this.collect(resources, places, owners, {signal})))
+  }
+
+  /** Like `list`, but includes the backups that Proxmox VE hides from a login that may not read them. */
+  listWithHidden(
+    places: BackupPlaces,
+    owners?: readonly Owner[],
+    signal?: AbortSignal,
+  ): ResultAsync<BackupInventory, Failure> {
+    return ResultAsync.combine([
+      this.cluster.resources(undefined, places.storages ?? 'all'),
+      this.pve.repository(AccessRepository).permissions(),
+    ] as const).andThen(
+      ([resources, permissions]) => new ResultAsync(this.collect(resources, places, owners, {permissions, signal})),
+    )
+  }
+
+  /** Lists all backups of the cluster. It never fails: a storage that cannot be listed is in `unseen`. */
+  async survey(resources: ClusterResources, options: ListingOptions): Promise<BackupInventory> {
+    const placed = backupStoragesToList(resources, {}).unwrapOr({requested: [], unseen: []})
+    const {backups, unseen} = await this.listPlaces(resources, placed.requested, options)
+    return {backups, unseen: [...placed.unseen, ...unseen]}
   }
 
   /**
@@ -137,50 +170,72 @@ export class BackupInventoryService extends Service {
     resources: ClusterResources,
     places: BackupPlaces,
     owners: readonly Owner[] | undefined,
-    signal?: AbortSignal,
+    options: ListingOptions = {},
   ): Promise<Result<BackupInventory, Failure>> {
     const placed = backupStoragesToList(resources, places)
     if (placed.isErr()) return err(placed.error)
-    const {requested, unseen} = placed.value
     // A backup server lists the backups of a single guest faster.
     const [only, another] = owners ?? []
     const vmid = another === undefined ? only?.vmid : undefined
-    const answers = await fanOut(
-      requested,
-      ({storage}) => storage,
-      (place) => this.listBackups(place, vmid),
-      {parallel: PARALLEL, signal},
-    )
-    const missing: UnlistedStorage[] = [...unseen]
-    const backups: Backup[] = []
-    const guests = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
-    for (const [index, answer] of answers.entries()) {
-      if (answer.ok) backups.push(...answer.value.map((row) => named(row, guests)))
-      else {
-        if (answers.length === 1) return err(answer.error)
-        missing.push({
-          storage: answer.target,
-          node: requested[index]?.nodes[0] ?? '',
-          reason: answer.error.message,
-        })
-      }
-    }
-
+    const {backups, failures, unseen} = await this.listPlaces(resources, placed.value.requested, {...options, vmid})
+    if (failures[0] !== undefined && placed.value.requested.length === 1) return err(failures[0])
     const desired =
       owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))
-    return ok({backups: desired.sort(newestFirst), unseen: missing})
+    return ok({backups: desired, unseen: [...placed.value.unseen, ...unseen]})
+  }
+
+  private async listPlaces(
+    resources: ClusterResources,
+    places: readonly BackupPlace[],
+    options: ListingOptions,
+  ): Promise<BackupInventory & {readonly failures: readonly Failure[]}> {
+    const answers = await fanOut(
+      places,
+      ({storage}) => storage,
+      (place) => this.listBackups(place, options),
+      {parallel: PARALLEL, signal: options.signal},
+    )
+    const guests = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
+    const backups = answers.flatMap((answer) => (answer.ok ? answer.value : [])).map((row) => named(row, guests))
+    const failed = answers.flatMap((answer, index) =>
+      answer.ok ? [] : {...answer, node: places[index]?.nodes[0] ?? ''},
+    )
+    return {
+      backups: backups.sort(newestFirst),
+      unseen: failed.map(({error, node, target}) => ({storage: target, node, reason: error.message})),
+      failures: failed.map(({error}) => error),
+    }
   }
 
   /** Lists the backups on a storage. For a shared storage, tries another node if one does not respond. */
-  private async listBackups({nodes, shared, storage}: BackupPlace, vmid?: number): Promise<Result<Backup[], Failure>> {
+  private async listBackups(
+    {nodes, shared, storage}: BackupPlace,
+    options: ListingOptions,
+  ): Promise<Result<Backup[], Failure>> {
     let last: Failure = failure('unexpected', `storage ${storage} is on no node`)
     for (const node of nodes) {
-      const listed = await this.backups.list(node, storage, vmid)
+      const request = this.listVolumes(node, storage, options)
+      const listed = await (options.timeoutMs === undefined ? request : within(request, options.timeoutMs))
       if (listed.isOk()) return ok(listed.value.map((row) => backupFrom(row, {node, shared, storage})))
       last = listed.error
     }
 
     return err(last)
+  }
+
+  private listVolumes(
+    node: string,
+    storage: string,
+    {permissions, vmid}: ListingOptions,
+  ): ResultAsync<BackupVolume[], Failure> {
+    return this.backups.list(node, storage, vmid).andThen((visible) => {
+      if (permissions === undefined || seesBackups(permissions, storage)) return ok(visible)
+      const known = new Set(visible.map(({volume}) => volume))
+      return this.backups
+        .listNames(node, storage, vmid)
+        .map((all) => [...visible, ...all.filter(({volume}) => !known.has(volume))])
+        .orElse((failed) => (visible.length > 0 ? ok(visible) : err(failed)))
+    })
   }
 }
 

@@ -1,5 +1,5 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
-import {diskControllers, excludedDisks, nodeFolders, type ExcludedDisk} from '../../../domain/backup/coverage.js'
+import {excludedDisks, nodeFolders, withBackup, type ExcludedDisk} from '../../../domain/backup/coverage.js'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
@@ -7,10 +7,9 @@ import {topicOf, type Guest} from '../../../domain/guest.js'
 import {identityOf} from '../../../domain/guest/identity.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
-import {MappingRepository} from '../../../repositories/cluster/mappings.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
-import {PhysicalDiskRepository} from '../../../repositories/node/disks.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {passedThroughControllers} from '../../../services/device/controllers.js'
 import {followingMigration} from '../../../services/lookup/follow-guest.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Async} from '../../catalog/payload.js'
@@ -52,17 +51,6 @@ export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   })
 }
 
-/**
- * Returns the storage controllers that are passed through to a guest, or none if the login may not list the node's
- * devices.
- */
-async function passedThroughControllers(pve: Pve, {node}: Guest, config: Config): Promise<string[]> {
-  if (!Object.keys(config).some((key) => key.startsWith('hostpci'))) return []
-  const controllers = await pve.repository(PhysicalDiskRepository).controllers(node)
-  const mappings = await pve.repository(MappingRepository).list('pci')
-  return diskControllers(config, controllers.unwrapOr([]), mappings.unwrapOr([]))
-}
-
 function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
   const command = `homelab proxmox ${topicOf(type)}`
   const identity = identityOf(type, current).toLowerCase()
@@ -91,9 +79,4 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
       const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
       return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
     })
-}
-
-/** Rewrites a Proxmox disk option so that the disk is included in backups. */
-function withBackup(value: string): string {
-  return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
 }

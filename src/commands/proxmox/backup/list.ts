@@ -44,7 +44,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
     const selected = flags.selector === undefined ? [] : await this.unwrap(guests.list(undefined, flags.selector))
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names))
     const owners = names.length === 0 && flags.selector === undefined ? undefined : [...named, ...selected]
-    const {backups, unseen} = await this.unwrap(inventory.list(backupPlaces(flags), owners, this.signal))
+    const {backups, unseen} = await this.unwrap(inventory.listWithHidden(backupPlaces(flags), owners, this.signal))
     for (const {node, reason, storage} of unseen)
       await this.warning(`backups on storage ${storage} of ${node} are missing: ${reason}`)
     await this.warnIfLackingPrivileges(backups)

@@ -1,0 +1,68 @@
+import {UNKNOWN_CODES} from '../../domain/audit/codes.js'
+import type {AuditFinding} from '../../domain/audit/finding.js'
+import type {AuditReport, GuestAudit} from '../../domain/audit/report.js'
+import type {Column} from '../output/columns.js'
+import type {View} from '../output/format.js'
+import {asList, asTime, asUptime} from '../output/human.js'
+import {printable} from '../output/text-width.js'
+
+const COLUMNS: readonly Column<GuestAudit>[] = [
+  {key: 'vmid', header: 'VMID', align: 'right'},
+  {key: 'name'},
+  {key: 'type', default: false},
+  {key: 'node', default: false},
+  {key: 'state', format: (state, {exempt}) => (state === 'ok' ? (exempt ?? state) : String(state))},
+  {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
+  {key: 'newest.storage', header: 'STORAGE'},
+  {key: 'jobs', format: asList},
+  {key: 'codes', header: 'FINDINGS', format: asList},
+  {key: 'exempt', default: false},
+  {key: 'newest.time', header: 'NEWEST', format: asTime, default: false},
+  {key: 'newest.volume', header: 'VOLUME', default: false},
+]
+
+/** A headline, one row per guest, then the findings and the skipped checks. */
+export function auditView(report: AuditReport): View<GuestAudit> {
+  const {findings, guests, skipped} = report
+  const blocks = findings.map(findingLines)
+  if (skipped.length > 0) blocks.push(['Not checked:', ...skipped.map(({check, reason}) => `  ${check}: ${reason}`)])
+  if (findings.length > 0) blocks.push(['If a finding is intended, silence it with --ignore CODE[:GUEST].'])
+  // Each line is cleaned separately, so that a line break from the server cannot start a fake fix.
+  const footer = blocks.map((lines) => lines.map((line) => printable(line)).join('\n')).join('\n\n')
+  return {rows: guests, columns: COLUMNS, headline: headlineOf(report), footer, paint}
+}
+
+function headlineOf({findings, guests, ignored, skipped}: AuditReport): string {
+  const count = (state: GuestAudit['state']) => guests.filter((guest) => guest.state === state).length
+  const exempt = guests.filter((guest) => guest.state === 'ok' && guest.exempt !== undefined).length
+  const warnings = findings.filter(({code, severity}) => severity === 'warning' && !UNKNOWN_CODES.has(code)).length
+  const all = counted(guests.length, 'guest')
+  const sentences: string[] = []
+  if (count('problem') > 0) sentences.push(`${count('problem')} of ${all} would lose data.`)
+  if (count('unknown') > 0) sentences.push(`${count('unknown')} of ${all} could not be checked.`)
+  if (sentences.length === 0)
+    sentences.push(`No problems found in the backups of ${counted(guests.length - exempt, 'guest')}.`)
+  if (warnings > 0) sentences.push(`${counted(warnings, 'warning')}.`)
+  if (ignored.length > 0) sentences.push(`${counted(ignored.length, 'finding')} ignored.`)
+  if (skipped.length > 0) sentences.push('Some checks were skipped.')
+  return sentences.join(' ')
+}
+
+function findingLines({advice, code, fix, message, severity}: AuditFinding): string[] {
+  const lines = [`${UNKNOWN_CODES.has(code) ? 'unknown' : severity} [${code}] ${message}`]
+  if (advice !== undefined) lines.push(`  ${advice}`)
+  if (fix !== undefined) lines.push(`  ${fix}`)
+  return lines
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+async function paint(text: string): Promise<string> {
+  const {Chalk} = await import('chalk')
+  const {red, yellow} = new Chalk({level: 1})
+  return text.replaceAll(/^(?:problem|unknown|warning)(?= \[)/gm, (label) =>
+    (label === 'problem' ? red : yellow)(label),
+  )
+}

@@ -1,0 +1,81 @@
+/** Question 3: is everything in the backup? */
+import {excludedDisks, nodeFolders, withBackup} from '../backup/coverage.js'
+import {readDisk, type DiskLine} from '../device/disks.js'
+import {topicOf, type GuestType} from '../guest.js'
+import {isDiskKey} from '../guest-config/keys.js'
+import {newestGood, type GuestConfig, type GuestFacts} from './facts.js'
+import {backUpNow, problem, warning, type Fault} from './finding.js'
+
+export function contentFaults(subject: GuestFacts): Fault[] {
+  const {config} = subject
+  if (config === undefined) return []
+  return [...excludedFaults(subject, config), ...unsavedFaults(subject, config), ...hostDataFaults(subject, config)]
+}
+
+function excludedFaults({guest: {type}}: GuestFacts, config: GuestConfig): Fault[] {
+  const keys = excludedDisks(type, config)
+    .filter(({reason}) => reason !== 'bind mount')
+    .map(({key}) => key)
+  if (keys.length === 0) return []
+  const settings = keys.map((key) => `${key}=${withBackup(String(config[key]))}`)
+  const remedy = {
+    advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
+    fix: (guests: readonly string[]) => [topicOf(type), 'set', ...guests, ...settings],
+  }
+  if (savedDisks(type, config).length === 0)
+    return [
+      problem('no-disks', `backups contain no disk, because the backup option is off for ${keys.join(', ')}`, remedy),
+    ]
+  return [warning('disk-excluded', `backups leave out ${keys.join(', ')}, whose backup option is off`, remedy)]
+}
+
+function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
+  const {type} = subject.guest
+  const newest = newestGood(subject)
+  if (newest?.saved === undefined) return []
+  const saved = savedDisks(type, newest.saved)
+  // A disk keeps its key when it moves to another storage, and its volume when it moves to another bus.
+  const missing = savedDisks(type, config).filter(
+    (disk) => !saved.some(({key, volume}) => key === disk.key || volume === disk.volume),
+  )
+  if (missing.length === 0) return []
+  const fix = backUpNow(newest.storage)
+  if (saved.length === 0) return [problem('no-disks', 'the newest backup contains no disk', {fix})]
+  return [
+    warning('disk-not-in-backup', `the newest backup does not contain ${missing.map(({key}) => key).join(', ')}`, {
+      fix,
+    }),
+  ]
+}
+
+function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): Fault[] {
+  const advice = 'Back up these files separately, for example with "homelab autopilot add folder".'
+  const folderFault = (path: string) =>
+    warning('host-data', `${path} is mounted from the node, so no backup contains it`, {advice})
+  const mounts = disksIn(guest.type, config)
+    .filter(({kind}) => kind === 'bind')
+    .map(({options, volume}) => {
+      if (options['backup'] !== true) return folderFault(volume)
+      return problem('host-data', `no backup contains ${volume}, because backup=1 has no effect on a bind mount`, {
+        advice,
+      })
+    })
+  const devices = controllers.map((key) =>
+    warning('host-data', `no backup contains the disks on the passed-through controller ${key}`, {
+      advice: 'Back them up from inside the VM.',
+    }),
+  )
+  return [...mounts, ...nodeFolders(config).map(folderFault), ...devices]
+}
+
+function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {
+  return Object.keys(config)
+    .filter((key) => isDiskKey(type, key))
+    .map((key) => readDisk(type, key, String(config[key])))
+}
+
+/** The data disks that a backup with this configuration contains. */
+function savedDisks(type: GuestType, config: GuestConfig): DiskLine[] {
+  const excluded = new Set(excludedDisks(type, config).map(({key}) => key))
+  return disksIn(type, config).filter(({key, kind}) => ['disk', 'mount', 'rootfs'].includes(kind) && !excluded.has(key))
+}

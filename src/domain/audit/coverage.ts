@@ -1,0 +1,134 @@
+/** Question 1: will the guest be backed up? `not-backed-up` cannot answer it, because it counts disabled jobs. */
+import {isByAutopilot} from '../backup/autopilot-mark.js'
+import type {Guest} from '../guest.js'
+import {guestsOfJob} from '../job/job.js'
+import {nextDue} from '../job/last-run.js'
+import {DAY_MS} from '../time/duration.js'
+import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFacts, type GuestFacts} from './facts.js'
+import {changeJob, problem, warning, type Fault} from './finding.js'
+import {lifetimeOf} from './lifetime.js'
+import {safeStorage, scheduleBackups} from './remedies.js'
+
+/** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
+const RECENT_MS = 8 * DAY_MS
+
+/** The enabled jobs that include the guest on its current node, whether or not they can succeed. */
+export function enabledJobs(guest: Guest, {jobs = []}: ClusterFacts): AuditedJob[] {
+  return jobs.filter((job) => job.enabled && guestsOfJob(job, [guest]).length > 0)
+}
+
+/** The jobs that will really back up the guest. */
+export function workingJobs(guest: Guest, facts: AuditFacts): AuditedJob[] {
+  return enabledJobs(guest, facts).filter(
+    (job) => isEverDue(job, facts) && storageFault(job, guest, facts) === undefined,
+  )
+}
+
+/** Why a guest needs no backup, or undefined if it needs one. */
+export function exemptionOf(guest: Guest, facts: ClusterFacts): 'excluded' | 'template' | undefined {
+  if (enabledJobs(guest, facts).length > 0) return undefined
+  if (guest.template) return 'template'
+  const {jobs = []} = facts
+  // People also exclude a guest from the main job because it has a job of its own.
+  const hasOwnJob = jobs.some((job) => !job.all && selects(job, guest))
+  return !hasOwnJob && jobs.some(({enabled, exclude}) => enabled && exclude.includes(guest.vmid))
+    ? 'excluded'
+    : undefined
+}
+
+export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const {guest} = subject
+  if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
+  const enabled = enabledJobs(guest, facts)
+  const scheduled = enabled.filter((job) => isEverDue(job, facts))
+  if (scheduled.length > 0) return scheduled.flatMap((job) => storageFault(job, guest, facts) ?? [])
+
+  const recent = subject.backups.filter((backup) => facts.nowMs - timeOf(backup) <= RECENT_MS)
+  if (recent.some(({notes}) => isByAutopilot(notes))) return []
+  const idleJob = enabled[0] ?? idleJobOf(guest, facts.jobs)
+  if (idleJob !== undefined) return [idleJobFault(idleJob, guest, facts)]
+
+  const remedy = scheduleBackups(guest, facts)
+  if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
+  const isNew = facts.nowMs - lifetimeOf(guest, subject.config, facts).arrivedMs < DAY_MS
+  if (isNew) return [warning('no-job', 'new, and not in any backup job yet', remedy)]
+  return [problem('no-job', 'not in any backup job', remedy)]
+}
+
+/** An exclusion stays in its job when the guest is deleted without `purge`, and then applies to the next guest. */
+export function exclusionFaults({config, guest}: GuestFacts, facts: AuditFacts): Fault[] {
+  if (lifetimeOf(guest, config, facts).deletedMs === 0) return []
+  const reason = 'excluded from backups by a VMID that a deleted guest had before'
+  return [warning('exclusion-inherited', reason, {advice: 'Check that the exclusion is meant for this guest.'})]
+}
+
+/** Faults of jobs that concern no existing guest. */
+export function jobFaults({guests, jobs = [], seesAllGuests}: ClusterFacts): Fault[] {
+  if (!seesAllGuests) return []
+  return jobs
+    .filter(({enabled}) => enabled)
+    .flatMap((job) => {
+      if (!guests.some((guest) => selects(job, guest))) {
+        const cause = job.pool === undefined ? '' : `, because pool ${job.pool} is empty or was deleted`
+        const remedy = {advice: 'Add guests to the job, or disable it.', fix: changeJob(job, '--disable')}
+        return warning('job-empty', `job ${job.id} backs up nothing${cause}`, remedy)
+      }
+
+      const deleted = job.vmids?.filter((vmid) => !guests.some((guest) => guest.vmid === vmid)) ?? []
+      if (deleted.length === 0) return []
+      const reason = `every run of job ${job.id} reports an error, because no guest has VMID ${deleted.join(' or ')}`
+      return warning('job-lists-deleted-guest', reason, {fix: changeJob(job, '--remove', deleted.join(','))})
+    })
+}
+
+/** True if the job would include the guest on any node. */
+function selects(job: AuditedJob, guest: Guest): boolean {
+  return guestsOfJob({...job, node: guest.node}, [guest]).length > 0
+}
+
+function isEverDue(job: AuditedJob, {nowMs}: ClusterFacts): boolean {
+  return job.nextRunAt !== undefined || nextDue(job, nowMs, 'UTC') !== undefined
+}
+
+/** The job that was most likely meant to back up a guest that no job covers. */
+function idleJobOf(guest: Guest, jobs: readonly AuditedJob[]): AuditedJob | undefined {
+  const disabled = jobs.find((job) => guestsOfJob(job, [guest]).length > 0)
+  return disabled ?? jobs.find((job) => job.enabled && selects(job, guest))
+}
+
+function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
+  if (!job.enabled) return problem('job-disabled', `job ${job.id} is disabled`, {fix: changeJob(job, '--enable')})
+  if (!isEverDue(job, facts)) {
+    const reason = `the schedule "${job.schedule ?? ''}" of job ${job.id} has no future run`
+    return problem('job-never-due', reason, {fix: changeJob(job, '--schedule', '02:00')})
+  }
+
+  const storage = storageNamed(facts, job.storage)
+  const worksEverywhere = storage?.enabled === true && storage.nodes === undefined
+  const remedy = worksEverywhere ? {fix: changeJob(job, '--unset', 'node')} : scheduleBackups(guest, facts)
+  return problem('job-on-other-node', `job ${job.id} runs only on ${job.node}, not on ${guest.node}`, remedy)
+}
+
+function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault | undefined {
+  const unusable = (cause: string, fix: Fault['fix']) =>
+    problem('job-storage-unusable', `job ${job.id} writes to storage ${job.storage}, which ${cause}`, {fix})
+  const storage = storageNamed(facts, job.storage)
+  if (storage === undefined) {
+    if (!facts.seesAllStorages) return warning('not-checked', `storage ${job.storage} is not visible to this login`)
+    const other = safeStorage(guestsOfJob(job, facts.guests), facts)
+    return unusable('does not exist', other === undefined ? undefined : changeJob(job, '--storage', other))
+  }
+
+  const {content, enabled, nodes, shared} = storage
+  const set = (flag: string, values: readonly string[]) => () => ['storage', 'set', job.storage, flag, values.join(',')]
+  if (!enabled) return unusable('is disabled', () => ['storage', 'enable', job.storage])
+  if (!content.includes('backup')) return unusable('does not accept backups', set('--content', [...content, 'backup']))
+  if (nodes === undefined || nodes.includes(guest.node)) return undefined
+  const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(
+    (node) => !nodes.includes(node),
+  )
+  return unusable(
+    `is not enabled on ${missing.join(', ')}`,
+    shared ? set('--nodes', [...nodes, ...missing]) : undefined,
+  )
+}

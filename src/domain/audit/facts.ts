@@ -1,0 +1,93 @@
+import type {Backup} from '../backup/backup.js'
+import {isUsable} from '../backup/coverage.js'
+import type {Failure} from '../failure.js'
+import type {Guest} from '../guest.js'
+import type {BackupJob} from '../job/job.js'
+import type {NodeHistory} from '../job/last-run.js'
+import type {NotificationSetup} from '../job/notifications.js'
+import type {StorageDefinition} from '../storage/definition.js'
+import type {NodeStorage} from '../storage/storage.js'
+
+export type GuestConfig = Readonly<Record<string, unknown>>
+
+/** A job whose storage and retention include the defaults of the node and the storage. */
+export interface AuditedJob extends BackupJob {
+  readonly storage: string
+}
+
+/** A check that did not run. */
+export interface SkippedCheck {
+  readonly check: string
+  readonly reason: string
+  /** The missing privileges, e.g. `VM.Backup on /vms`. */
+  readonly privileges?: readonly string[]
+}
+
+export interface NodeFacts {
+  readonly isOnline: boolean
+  readonly address?: string
+  /** Size of the root file system. */
+  readonly rootBytes?: number
+  /** Absent if the tasks could not be read. */
+  readonly history?: NodeHistory
+}
+
+/** Everything that the audit reads once for the whole cluster. An absent fact could not be read. */
+export interface ClusterFacts {
+  /** The server's time, in ms since 1970. */
+  readonly nowMs: number
+  readonly guests: readonly Guest[]
+  /** False if the login's privileges may hide some guests. */
+  readonly seesAllGuests: boolean
+  readonly seesAllStorages: boolean
+  readonly nodes: ReadonlyMap<string, NodeFacts>
+  readonly jobs?: readonly AuditedJob[]
+  readonly storages: readonly StorageDefinition[]
+  readonly usage: readonly NodeStorage[]
+  /** Storages whose backups could not be listed. */
+  readonly unlisted: readonly {readonly storage: string; readonly node: string; readonly reason: string}[]
+  /** All backups on all storages, newest first. */
+  readonly backups: readonly Backup[]
+  readonly notifications?: NotificationSetup
+  readonly skipped: readonly SkippedCheck[]
+}
+
+/** A backup, and the result of reading its saved configuration. Most backups are not read. */
+export interface InspectedBackup extends Backup {
+  readonly saved?: GuestConfig
+  readonly unreadable?: Failure
+}
+
+/** Everything that the audit knows about one guest. */
+export interface GuestFacts {
+  readonly guest: Guest
+  /** The configuration without pending changes. Absent if it could not be read. */
+  readonly config?: GuestConfig
+  /** Why the configuration could not be read. */
+  readonly failure?: Failure
+  /** The complete backups with the guest's VMID that are not known to be another guest's, newest first. */
+  readonly backups: readonly InspectedBackup[]
+  /** Backups of other guests with the same VMID, newest first. */
+  readonly foreign: readonly Backup[]
+  /** Keys of passed-through storage controllers. */
+  readonly controllers: readonly string[]
+}
+
+export interface AuditFacts extends ClusterFacts {
+  readonly audited: readonly GuestFacts[]
+  /** By storage: the guest that runs its server, such as a Proxmox Backup Server in a container. */
+  readonly servers: ReadonlyMap<string, Guest>
+}
+
+/** The newest backup of the guest that is not known to be damaged. */
+export function newestGood({backups}: GuestFacts): InspectedBackup | undefined {
+  return backups.find((backup) => isUsable(backup) && backup.unreadable === undefined)
+}
+
+export function storageNamed({storages}: ClusterFacts, name: string): StorageDefinition | undefined {
+  return storages.find(({storage}) => storage === name)
+}
+
+export function timeOf({time}: Pick<Backup, 'time'>): number {
+  return Date.parse(time)
+}

@@ -1,0 +1,91 @@
+import {defined} from '../defined.js'
+import {groupBy} from '../group-by.js'
+import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
+import {shellLine} from '../text/shell-words.js'
+import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
+
+const MAX_NAMES = 4
+
+/** `problem`: data would not come back. `warning`: a risk. */
+export type AuditSeverity = 'problem' | 'warning'
+
+/** Returns the words after `homelab proxmox` that fix a fault for these guests. */
+export type Fix = (guests: readonly string[]) => readonly string[]
+
+/** The result of one rule for one guest or job. Faults with the same code, severity, reason and fix have one cause. */
+export interface Fault {
+  readonly code: AuditCode
+  readonly severity: AuditSeverity
+  /** Does not name the guest. */
+  readonly reason: string
+  readonly advice?: string | undefined
+  readonly fix?: Fix | undefined
+  readonly guest?: Guest
+}
+
+/** One cause, with all the guests that it affects. */
+export interface AuditFinding {
+  readonly code: AuditCode
+  readonly severity: AuditSeverity
+  readonly vmids: readonly number[]
+  /** The names of the guests, and the reason. */
+  readonly message: string
+  readonly reason: string
+  /** The steps that no command can take. */
+  readonly advice?: string
+  /** A command line, quoted for a POSIX shell. */
+  readonly fix?: string
+}
+
+type Remedy = Pick<Fault, 'advice' | 'fix'>
+
+export function problem(code: AuditCode, reason: string, remedy: Remedy = {}): Fault {
+  return {code, severity: 'problem', reason, ...remedy}
+}
+
+export function warning(code: AuditCode, reason: string, remedy: Remedy = {}): Fault {
+  return {code, severity: 'warning', reason, ...remedy}
+}
+
+/** A backup that deletes none. The storage's retention could otherwise remove the job's backups. */
+export function backUpNow(storage: string): Fix {
+  return (guests) => ['backup', 'run', ...guests, '--storage', storage, '--no-prune']
+}
+
+export function changeJob({id}: {readonly id: string}, ...flags: readonly string[]): Fix {
+  return () => ['job', 'set', id, ...flags]
+}
+
+/**
+ * Merges the faults of each cause into one finding, and sorts the findings, worst first.
+ * @param all all guests of the cluster, to tell whether a name is unique
+ */
+export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): AuditFinding[] {
+  const causes = groupBy(faults, ({code, fix, reason, severity}) => JSON.stringify([code, severity, reason, fix?.([])]))
+  const findings = [...causes.values()].map((group): AuditFinding => {
+    const {advice, code, fix, reason, severity} = group[0]!
+    const guests = [...new Set(group.flatMap(({guest}) => guest ?? []))]
+    const words = fix?.(guests.map((guest) => guestArgumentFor(guest, all)))
+    return defined({
+      code,
+      severity,
+      vmids: guests.map(({vmid}) => vmid),
+      message: guests.length === 0 ? reason : `${namesOf(guests)}: ${reason}`,
+      reason,
+      advice,
+      fix: words && shellLine(['homelab', 'proxmox', ...words]),
+    })
+  })
+  return findings.sort((a, b) => rankOf(a) - rankOf(b) || AUDIT_CODES.indexOf(a.code) - AUDIT_CODES.indexOf(b.code))
+}
+
+function rankOf({code, severity}: AuditFinding): number {
+  if (severity === 'problem') return 0
+  return UNKNOWN_CODES.has(code) ? 1 : 2
+}
+
+function namesOf(guests: readonly Guest[]): string {
+  const names = guests.map((guest) => nameOf(guest))
+  if (names.length <= MAX_NAMES + 1) return names.join(', ')
+  return `${names.slice(0, MAX_NAMES).join(', ')} and ${names.length - MAX_NAMES} more`
+}

@@ -1,0 +1,33 @@
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../failure.js'
+import {findGuestsByName, type Guest} from '../guest.js'
+import {closest} from '../text/suggest.js'
+import {AUDIT_CODES, type AuditCode} from './codes.js'
+
+/** Declares a finding as intended. */
+export interface IgnoreRule {
+  readonly code: AuditCode
+  /** A name or VMID. Absent for all guests. */
+  readonly guest?: string
+}
+
+/** Parses `CODE` or `CODE:GUEST`. Fails with `usage` for an unknown code or an empty guest. */
+export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
+  const [word = '', guest, ...rest] = text.split(':')
+  const code = AUDIT_CODES.find((known) => known === word)
+  const details = {field: 'ignore', value: text}
+  if (code === undefined) {
+    const similar = closest(word, AUDIT_CODES)
+    const hint = similar === undefined ? `The codes are: ${AUDIT_CODES.join(', ')}` : `Did you mean ${similar}?`
+    return fail('usage', `cannot ignore "${text}": "${word}" is not the code of a finding`, {hint, details})
+  }
+
+  if (guest === '' || rest.length > 0)
+    return fail('usage', `cannot ignore "${text}"`, {hint: `Write ${code} or ${code}:GUEST`, details})
+  return ok(guest === undefined ? {code} : {code, guest})
+}
+
+export function isIgnored(rules: readonly IgnoreRule[], code: AuditCode, guest: Guest | undefined): boolean {
+  const isGuest = (word: string) => guest !== undefined && findGuestsByName([guest], word).length > 0
+  return rules.some((rule) => rule.code === code && (rule.guest === undefined || isGuest(rule.guest)))
+}

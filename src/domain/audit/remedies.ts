@@ -1,0 +1,55 @@
+/** Chooses the storages and jobs that fixes suggest. */
+import type {Guest} from '../guest.js'
+import type {StorageDefinition} from '../storage/definition.js'
+import {storageNamed, type AuditFacts} from './facts.js'
+import type {Fault} from './finding.js'
+
+export const SUGGESTED_RETENTION = ['--keep-daily', '7', '--keep-weekly', '4']
+
+/** True if the storage is lost together with the node: a local disk, or a server that runs on the node. */
+export function dependsOnNode(name: string, node: string, facts: AuditFacts): boolean {
+  const storage = storageNamed(facts, name)
+  if (storage === undefined) return false
+  if (!storage.shared || facts.servers.get(name)?.node === node) return true
+  const server = String(storage.options['server'] ?? '')
+  return ['localhost', '127.0.0.1', facts.nodes.get(node)?.address].includes(server) || server.split('.')[0] === node
+}
+
+/** The best storage that all these guests can use, and that survives their nodes. Prefers a backup server, then free space. */
+export function safeStorage(guests: readonly Guest[], facts: AuditFacts): string | undefined {
+  const freeBytes = ({storage}: StorageDefinition): number => {
+    const {totalBytes = 0, usedBytes = 0} = facts.usage.find((usage) => usage.storage === storage) ?? {}
+    return totalBytes - usedBytes
+  }
+  const candidates = facts.storages.filter(({storage}) => guests.every((guest) => isSafe(storage, guest, facts)))
+  candidates.sort((a, b) => Number(b.type === 'pbs') - Number(a.type === 'pbs') || freeBytes(b) - freeBytes(a))
+  return candidates[0]?.storage
+}
+
+/** How to get regular backups of a guest on another machine. Extends an existing job where that is possible. */
+export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'advice' | 'fix'> {
+  const {jobs = []} = facts
+  const job = jobs.find(
+    ({enabled, nextRunAt, node = guest.node, storage, vmids}) =>
+      enabled && nextRunAt !== undefined && vmids !== undefined && node === guest.node && isSafe(storage, guest, facts),
+  )
+  if (job !== undefined) return {fix: (guests) => ['job', 'set', job.id, '--add', guests.join(',')]}
+
+  const storage = safeStorage([guest], facts)
+  if (storage === undefined)
+    return {
+      advice:
+        'Give the node a storage on another machine, such as a NAS or a Proxmox Backup Server, and create a job for it.',
+    }
+  const options = ['--storage', storage, '--schedule', '02:00', ...SUGGESTED_RETENTION]
+  // A job for all guests also covers those that are created later.
+  const isAll = (guests: readonly string[]) =>
+    facts.seesAllGuests && guests.length === facts.guests.filter(({template}) => !template).length
+  return {fix: (guests) => ['job', 'create', ...(isAll(guests) ? ['--all'] : guests), ...options]}
+}
+
+function isSafe(name: string, {node}: Guest, facts: AuditFacts): boolean {
+  const usage = facts.usage.find((candidate) => candidate.storage === name && candidate.node === node)
+  const isListed = !facts.unlisted.some(({storage}) => storage === name)
+  return usage?.available === true && usage.content.includes('backup') && isListed && !dependsOnNode(name, node, facts)
+}

@@ -1,0 +1,97 @@
+import type {Backup} from '../backup/backup.js'
+import {defined} from '../defined.js'
+import {guestOnNode, type GuestOnNode} from '../guest.js'
+import {UNKNOWN_CODES, type AuditCode} from './codes.js'
+import {contentFaults} from './contents.js'
+import {coverageFaults, enabledJobs, exclusionFaults, exemptionOf, jobFaults} from './coverage.js'
+import {newestGood, timeOf, type AuditFacts, type GuestFacts, type SkippedCheck} from './facts.js'
+import {findingsOf, warning, type AuditFinding, type Fault} from './finding.js'
+import {isIgnored, type IgnoreRule} from './ignore.js'
+import {integrityFaults} from './integrity.js'
+import {notificationFaults} from './notifications.js'
+import {ageFaults, runFaults} from './runs.js'
+import {survivalFaults} from './survival.js'
+
+/** The six questions. */
+const RULES = [coverageFaults, runFaults, contentFaults, integrityFaults, survivalFaults, notificationFaults]
+
+export interface AuditOptions {
+  readonly ignore?: readonly IgnoreRule[]
+  /** A limit for the age of each guest's newest backup, in addition to the schedules. */
+  readonly maxAgeMs?: number
+  /** True if the user chose some guests. Findings that concern no guest are then left out. */
+  readonly isSelection?: boolean
+}
+
+export interface GuestAudit extends GuestOnNode {
+  readonly state: 'ok' | 'problem' | 'unknown' | 'warning'
+  /** Why the guest needs no backup. */
+  readonly exempt?: 'excluded' | 'template'
+  /** The enabled jobs that include the guest. */
+  readonly jobs: readonly string[]
+  /** The newest backup that is not known to be damaged or another guest's. */
+  readonly newest?: Pick<Backup, 'storage' | 'time' | 'volume'>
+  readonly ageSeconds?: number
+  readonly codes: readonly AuditCode[]
+}
+
+export interface AuditReport {
+  readonly guests: readonly GuestAudit[]
+  /** Worst first. */
+  readonly findings: readonly AuditFinding[]
+  /** The findings that ignore rules have silenced. */
+  readonly ignored: readonly AuditFinding[]
+  readonly skipped: readonly SkippedCheck[]
+}
+
+/** Judges the backups of the audited guests. */
+export function auditReport(facts: AuditFacts, {ignore = [], isSelection, maxAgeMs}: AuditOptions = {}): AuditReport {
+  const faults: Fault[] = [
+    ...facts.audited.flatMap((subject) =>
+      faultsOf(subject, facts, maxAgeMs).map((fault) => ({...fault, guest: subject.guest})),
+    ),
+    ...(isSelection ? [] : jobFaults(facts)),
+  ]
+  const isSilenced = ({code, guest}: Fault) => isIgnored(ignore, code, guest)
+  const findings = findingsOf(
+    faults.filter((fault) => !isSilenced(fault)),
+    facts.guests,
+  )
+  return {
+    guests: facts.audited.map((subject) => rowOf(subject, findings, facts)),
+    findings,
+    ignored: findingsOf(faults.filter(isSilenced), facts.guests),
+    skipped: facts.skipped,
+  }
+}
+
+function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | undefined): Fault[] {
+  const {failure, guest} = subject
+  const tooOld = maxAgeMs === undefined ? [] : ageFaults(subject, facts, maxAgeMs)
+  const exemption = exemptionOf(guest, facts)
+  if (exemption !== undefined) return [...tooOld, ...(exemption === 'excluded' ? exclusionFaults(subject, facts) : [])]
+  if (facts.nodes.get(guest.node)?.isOnline !== true)
+    return [...tooOld, warning('node-offline', `node ${guest.node} is offline or does not answer`)]
+  const unread = failure === undefined ? [] : [warning('not-checked', failure.message)]
+  return [...tooOld, ...unread, ...RULES.flatMap((rule) => rule(subject, facts))]
+}
+
+function rowOf(subject: GuestFacts, all: readonly AuditFinding[], facts: AuditFacts): GuestAudit {
+  const {guest} = subject
+  const findings = all.filter(({vmids}) => vmids.includes(guest.vmid))
+  const newest = newestGood(subject)
+  return defined({
+    ...guestOnNode(guest),
+    state: stateOf(findings),
+    exempt: exemptionOf(guest, facts),
+    jobs: enabledJobs(guest, facts).map(({id}) => id),
+    newest: newest && {storage: newest.storage, time: newest.time, volume: newest.volume},
+    ageSeconds: newest && Math.max(0, Math.round((facts.nowMs - timeOf(newest)) / 1000)),
+    codes: [...new Set(findings.map(({code}) => code))],
+  })
+}
+
+function stateOf([worst]: readonly AuditFinding[]): GuestAudit['state'] {
+  if (worst === undefined) return 'ok'
+  return UNKNOWN_CODES.has(worst.code) ? 'unknown' : worst.severity
+}

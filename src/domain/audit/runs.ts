@@ -1,0 +1,207 @@
+/** Question 2: was the guest backed up? Each job is judged by its own schedule, its last run and its storage. */
+import {topicOf, type Guest} from '../guest.js'
+import {failedStorage, nextDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
+import type {TaskSummary} from '../task/task.js'
+import {formatDuration} from '../time/duration.js'
+import {zonedText} from '../time/zoned-run.js'
+import {workingJobs} from './coverage.js'
+import {newestGood, storageNamed, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
+import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
+import {lifetimeOf} from './lifetime.js'
+
+/** A run counts as missed if it has not started this long after its time. */
+const GRACE_MS = 15 * 60_000
+/** A run counts as stuck after this time, unless the node's runs usually take a third of it or more. */
+const STUCK_MS = 8 * 3_600_000
+
+/** One job, as it concerns one guest. */
+interface JobOfGuest {
+  readonly job: AuditedJob
+  readonly subject: GuestFacts
+  readonly history: NodeHistory
+  /** The job's last finished task on the guest's node. */
+  readonly run: BackupTask | undefined
+  /** Time of the guest's newest backup on the job's storage, in ms since 1970. 0 if it has none. */
+  readonly backupMs: number
+}
+
+export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const {backups, guest} = subject
+  const jobs = workingJobs(guest, facts)
+  if (jobs.length === 0) return []
+  const history = facts.nodes.get(guest.node)?.history
+  if (history === undefined) return [warning('not-checked', `the tasks of ${guest.node} cannot be read`)]
+
+  const faults = jobs.flatMap((job) => {
+    const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
+    const newest = backups.find(({storage}) => storage === job.storage)
+    return faultsOfJob({job, subject, history, run, backupMs: newest === undefined ? 0 : timeOf(newest)}, facts)
+  })
+  if (!hasStaleLock(guest, history) || faults.some(({code}) => code === 'backup-failed')) return faults
+  return [...faults, warning('guest-locked', `locked (${guest.lock}), so the next backup will fail`, unlock(guest))]
+}
+
+/** Applies a fixed limit to the age of the newest good backup, whatever the schedules say. */
+export function ageFaults(subject: GuestFacts, {nowMs}: AuditFacts, maxAgeMs: number): Fault[] {
+  const newest = newestGood(subject)
+  if (newest !== undefined && nowMs - timeOf(newest) <= maxAgeMs) return []
+  const fix = newest && backUpNow(newest.storage)
+  return [problem('backup-too-old', `no backup from the last ${formatDuration(maxAgeMs / 1000)} was found`, {fix})]
+}
+
+/** Reports only the first cause that applies, because the later ones follow from it. */
+function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
+  const {backupMs, history, run, subject} = context
+  const stuck = stuckTask(history, facts.nowMs)
+  if (stuck !== undefined) {
+    const reason = `a backup task on ${stuck.node} has been running since ${localTime(stuck, history)}, and blocks all later backups`
+    const report = isOverdue(context, Math.max(backupMs, startOf(stuck)), facts) ? problem : warning
+    const advice = 'Stop the task if its log shows no progress.'
+    return [report('run-stuck', reason, {advice, fix: () => ['task', 'stop', stuck.upid]})]
+  }
+
+  const failed = run && failedBackup(context, run, facts)
+  if (failed?.severity === 'problem') return [failed]
+  const fault = offlineStorage(context, facts) ?? overdueBackup(context, facts) ?? failed
+  if (fault !== undefined) return [fault]
+  if (run?.log?.guests.get(subject.guest.vmid)?.isUnfrozen !== true) return []
+  const reason = 'the guest agent did not freeze the file systems, so the backup is like a disk after a power cut'
+  return [warning('not-frozen', reason, {advice: 'Install and start the QEMU guest agent in the VM.'})]
+}
+
+function failedBackup(
+  {backupMs, history, job, subject}: JobOfGuest,
+  run: BackupTask,
+  facts: AuditFacts,
+): Fault | undefined {
+  const {config, guest} = subject
+  if (run.state !== 'failed' || startOf(run) < lifetimeOf(guest, config, facts).createdMs) return undefined
+  const isGuestError = run.exitStatus === 'job errors'
+  if (run.log === undefined && isGuestError) {
+    const reason = `the last run of job ${job.id} had errors, and its log cannot be read`
+    return backupMs < startOf(run) ? problem('backup-failed', reason) : warning('not-checked', reason)
+  }
+
+  const outcome = run.log?.guests.get(guest.vmid)
+  if (isGuestError && outcome?.state !== 'failed') return undefined
+  const cause = causeOf(outcome?.cause ?? outcome?.error ?? run.exitStatus ?? '')
+  if (outcome?.state === 'done') return warning('run-failed', `job ${job.id} failed after this backup: ${cause}`)
+
+  const remedy = hasStaleLock(guest, history)
+    ? unlock(guest)
+    : {advice: 'Fix the cause first. A warning stays until a scheduled run succeeds.'}
+  if (backupMs >= startOf(run))
+    return warning(
+      'backup-failed',
+      `a current backup exists, but the last run of job ${job.id} failed: ${cause}`,
+      remedy,
+    )
+  const fix = failedStorage(run) === undefined ? backUpNow(job.storage) : undefined
+  return problem('backup-failed', `the last run of job ${job.id} failed: ${cause}`, {fix, ...remedy})
+}
+
+/** Removes the parts of an error that differ between guests, so that one cause is one finding. */
+function causeOf(error: string): string {
+  if (error === 'unexpected status') return 'the task was killed, or its node lost power'
+  if (/no space left on device|ENOSPC|disk quota exceeded/i.test(error)) return 'no space left on device'
+  const program = /^command '(?:set -o pipefail && )?([^\s']+).*' failed: (.*)$/.exec(error)
+  if (program !== null) return `${program[1]} failed: ${program[2]}`
+  return error.replace(/^VM \d+ /, '')
+}
+
+function offlineStorage({job, subject}: JobOfGuest, facts: AuditFacts): Fault | undefined {
+  const isShared = storageNamed(facts, job.storage)?.shared === true
+  const unlisted = facts.unlisted.find(
+    ({node, storage}) => storage === job.storage && (isShared || node === subject.guest.node),
+  )
+  return unlisted && warning('storage-offline', `the backups on ${job.storage} cannot be listed: ${unlisted.reason}`)
+}
+
+function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefined {
+  const {backupMs, history, job, run, subject} = context
+  const {config, guest} = subject
+  const fix = backUpNow(job.storage)
+  const pending = warning('first-backup-pending', `job ${job.id} has not made its first backup yet`, {fix})
+  const isRunning = history.runs.get(job.id)?.[0]?.state === 'running'
+  if (isRunning) return backupMs === 0 ? {...pending, fix: undefined} : undefined
+
+  const isCurrent = backupMs > 0 && !isOverdue(context, backupMs, facts)
+  if (run !== undefined && isOverdue(context, lastStartOf(context, run, facts), facts)) {
+    const reason = `job ${job.id} has not run since ${localTime(run, history)}, although its schedule is "${job.schedule}"`
+    return (isCurrent ? warning : problem)('run-missed', reason, catchUp(job))
+  }
+
+  if (isCurrent) return undefined
+  const isNew = !isOverdue(context, lifetimeOf(guest, config, facts).arrivedMs, facts)
+  if (isNew) return pending
+  if (run === undefined) {
+    // Proxmox VE does not record when a job was created, so only a recent backup elsewhere makes this harmless.
+    const elsewhere = newestGood(subject)
+    if (backupMs === 0 && elsewhere !== undefined && !isOverdue(context, timeOf(elsewhere), facts)) return pending
+    const reason = `no run of job ${job.id} is on record, and ${job.storage} has no current backup`
+    return problem('run-missed', reason, {
+      advice: 'If the job is not new, check that the node is on at the scheduled time.',
+      fix,
+    })
+  }
+
+  // The guest joined the job after its last run. This also recognizes a clone, which has no creation time.
+  const wasLeftOut = run.log?.guests.has(guest.vmid) === false
+  if (wasLeftOut && backupMs === 0) return pending
+  if (wasLeftOut) return problem('backup-missing', `not included in the last run of job ${job.id}`, {fix})
+  return problem(
+    'backup-missing',
+    `the backup from the last run of job ${job.id} is not on ${job.storage}, or is incomplete`,
+    {fix},
+  )
+}
+
+/** The start of the job's last run for this guest, in ms since 1970. The guest may have been on another node then. */
+function lastStartOf({job, subject}: JobOfGuest, run: BackupTask, {nodes}: AuditFacts): number {
+  const runs = [...nodes.values()].flatMap(({history}) => history?.runs.get(job.id) ?? [])
+  return Math.max(startOf(run), ...runs.filter(({log}) => log?.guests.has(subject.guest.vmid)).map(startOf))
+}
+
+/** True if the job should have run again since the given time. */
+function isOverdue({history, job}: JobOfGuest, sinceMs: number, {nowMs}: AuditFacts): boolean {
+  return (nextDue(job, sinceMs, history.timeZone) ?? 0) + GRACE_MS <= nowMs
+}
+
+function catchUp(job: AuditedJob): Pick<Fault, 'advice' | 'fix'> {
+  if (job.repeatMissed === true) return {advice: 'Check that the service pvescheduler runs on the node.'}
+  return {
+    advice: 'If the node is off at that time, let the job catch up when it starts.',
+    fix: changeJob(job, '--repeat-missed'),
+  }
+}
+
+/** A node runs one backup task at a time, so any stuck task blocks every job. */
+function stuckTask({tasks}: NodeHistory, nowMs: number): TaskSummary | undefined {
+  const backups = tasks.filter(({type}) => type === 'vzdump')
+  const longestSeconds = Math.max(
+    0,
+    ...backups.map(({durationSeconds = 0, state}) => (state === 'ok' ? durationSeconds : 0)),
+  )
+  const limitMs = Math.max(STUCK_MS, 3 * longestSeconds * 1000)
+  return backups.findLast((task) => task.state === 'running' && nowMs - startOf(task) > limitMs)
+}
+
+/** True if no running task can hold the guest's lock. A hibernated VM is locked, but can be backed up. */
+function hasStaleLock({lock, vmid}: Guest, {tasks}: NodeHistory): boolean {
+  if (lock === undefined || ['clone', 'create', 'suspended'].includes(lock)) return false
+  return !tasks.some(({id, state, type}) => state === 'running' && (type === 'vzdump' || id === String(vmid)))
+}
+
+function unlock({type}: Guest): Pick<Fault, 'fix'> {
+  return {fix: (guests) => [topicOf(type), 'unlock', ...guests]}
+}
+
+function startOf({startedAt}: TaskSummary): number {
+  return Date.parse(startedAt)
+}
+
+function localTime(task: TaskSummary, {timeZone}: NodeHistory): string {
+  return zonedText(startOf(task) / 1000, timeZone)
+    .slice(0, 16)
+    .replace('T', ' ')
+}

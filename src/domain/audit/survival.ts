@@ -1,0 +1,138 @@
+/** Question 5: would the backup survive the event that destroys the guest? */
+import type {Backup} from '../backup/backup.js'
+import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
+import type {Guest} from '../guest.js'
+import {workingJobs} from './coverage.js'
+import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
+import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
+import {dependsOnNode, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
+
+const NEARLY_FULL = 0.9
+/** On ZFS, the size of the root file system changes slightly between two requests. */
+const SIZE_TOLERANCE = 0.0005
+const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
+
+/** The storages of the guest's jobs and of its newest backup. Leftovers on other storages are not judged. */
+export function storagesInUse({backups, guest}: GuestFacts, facts: AuditFacts): string[] {
+  return [...new Set([...workingJobs(guest, facts), ...backups.slice(0, 1)].map(({storage}) => storage))]
+}
+
+/** True if the backup is encrypted, and its storage has a different key or none. */
+export function hasOtherKey({encrypted, keyFingerprint = '', storage}: Backup, facts: AuditFacts): boolean {
+  const options = storageNamed(facts, storage)?.options
+  if (encrypted !== true || options === undefined) return false
+  if (options['encryption-key'] === undefined) return true
+  const [current, used] = [String(options['encryption-key']).toLowerCase(), keyFingerprint.toLowerCase()]
+  // A fingerprint can be shortened, or be just `1`.
+  return FINGERPRINT.test(current) && FINGERPRINT.test(used) && !current.startsWith(used) && !used.startsWith(current)
+}
+
+export function survivalFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const {guest} = subject
+  const jobs = workingJobs(guest, facts)
+  const storages = storagesInUse(subject, facts)
+  const unmounted = storages.flatMap((storage) => mountFault(storage, guest, facts) ?? [])
+  return [
+    ...(unmounted.length > 0 ? unmounted : locationFaults(storages, guest, facts)),
+    ...storages.flatMap((storage) => keyFaults(storage, subject, facts)),
+    ...jobs.flatMap(({storage}) => spaceFault(storage, subject, facts) ?? []),
+    ...retentionFaults(jobs),
+  ]
+}
+
+/** Without `is_mountpoint`, Proxmox VE writes into the empty mount point and reports success. Only the size reveals that. */
+function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | undefined {
+  const {options = {}, type} = storageNamed(facts, name) ?? {}
+  const path = String(options['path'] ?? '')
+  const isGuarded = !/^(?:0|no|off|false)$/.test(String(options['is_mountpoint'] ?? 0))
+  if (type !== 'dir' || isGuarded || path.startsWith('/var/')) return undefined
+  const sizeOf = (storage: string) =>
+    facts.usage.find((usage) => usage.storage === storage && usage.node === node)?.totalBytes
+  const size = sizeOf(name) ?? 0
+  const systemSizes = [facts.nodes.get(node)?.rootBytes, sizeOf('local')]
+  if (!systemSizes.some((system = 0) => Math.abs(system - size) < size * SIZE_TOLERANCE)) return undefined
+  return warning(
+    'not-mounted',
+    `backups on ${name} land on the node's system disk, because nothing is mounted at ${path}`,
+    {
+      advice:
+        'Mount the disk or share. Then set the storage option is_mountpoint, so that backups fail when it is missing.',
+    },
+  )
+}
+
+function locationFaults(storages: readonly string[], guest: Guest, facts: AuditFacts): Fault[] {
+  if (storages.length === 0 || !storages.every((storage) => dependsOnNode(storage, guest.node, facts))) return []
+  const names = storages.join(' and ')
+  const remedy = scheduleBackups(guest, facts)
+  if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid))
+    return [problem('stored-in-itself', `runs the server of ${names}, which holds its only backups`, remedy)]
+  return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
+}
+
+function keyFaults(name: string, subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const faults: Fault[] = []
+  const {options = {}} = storageNamed(facts, name) ?? {}
+  const file = `/etc/pve/priv/storage/${name}.enc`
+  const backups = subject.backups.filter(({storage}) => storage === name)
+  const firstLocked = backups.findIndex((backup) => hasOtherKey(backup, facts))
+  const advice = `Find the earlier key, and keep it safe. It may still be in ${file}.old.`
+  const lacksKey = 'a key that the storage no longer has'
+  if (firstLocked === 0)
+    faults.push(
+      problem('key-mismatch', `the newest backup on ${name} needs ${lacksKey}`, {advice, fix: backUpNow(name)}),
+    )
+  if (firstLocked > 0) faults.push(warning('key-mismatch', `older backups on ${name} need ${lacksKey}`, {advice}))
+  if (options['encryption-key'] !== undefined && options['master-pubkey'] === undefined) {
+    faults.push(
+      warning(
+        'key-only-on-nodes',
+        `backups on ${name} are encrypted, and the nodes may have the only copy of the key`,
+        {
+          advice: `Keep a copy of ${file} outside the cluster. Then ignore this finding.`,
+        },
+      ),
+    )
+  }
+
+  return faults
+}
+
+function spaceFault(name: string, {backups, guest}: GuestFacts, facts: AuditFacts): Fault | undefined {
+  const usage = facts.usage.find(({node, storage}) => storage === name && node === guest.node)
+  const {shared, totalBytes = 0, type, usedBytes = 0} = usage ?? {}
+  if (totalBytes === 0) return undefined
+  // vzdump prunes after it has written the new archive. A backup server stores only what has changed.
+  const neededBytes = type === 'pbs' ? 0 : (backups.find(({storage}) => storage === name)?.sizeBytes ?? 0)
+  if (usedBytes < totalBytes * NEARLY_FULL && usedBytes + neededBytes <= totalBytes) return undefined
+  const reason = `storage ${shared ? name : `${name} on ${guest.node}`} is ${Math.floor((100 * usedBytes) / totalBytes)}% full, so the next backup may not fit`
+  return warning('storage-nearly-full', reason, {advice: 'Free some space, or keep fewer backups.'})
+}
+
+function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
+  const prunes = ({keep = {}, options}: AuditedJob) => !keepsAll(keep) && String(options['remove']) !== '0'
+  const keepsOne = (job: AuditedJob) =>
+    prunes(job) && !job.protected && KEEP_RULES.reduce((sum, rule) => sum + (job.keep?.[rule] ?? 0), 0) === 1
+  if (jobs.every(keepsOne)) {
+    return jobs.map((job) =>
+      warning(
+        'keeps-one-backup',
+        `job ${job.id} keeps one backup, so the next run after any damage replaces the last good one`,
+        {
+          fix: changeJob(job, ...SUGGESTED_RETENTION),
+        },
+      ),
+    )
+  }
+
+  // Retention ignores which job made a backup.
+  return jobs.filter(prunes).flatMap((job) => {
+    const {id, keep = {}, storage} = job
+    const keepsMore = (other: AuditedJob) =>
+      !prunes(other) || KEEP_RULES.some((rule) => (other.keep?.[rule] ?? 0) > (keep[rule] ?? 0))
+    const victim = jobs.find((other) => other.storage === storage && !other.protected && keepsMore(other))
+    if (victim === undefined) return []
+    const reason = `job ${id} also prunes the backups of job ${victim.id} on ${storage}, by its own rule ${formatRetention(keep)}`
+    return warning('retention-conflict', reason, {advice: 'Give both jobs the same retention, or separate storages.'})
+  })
+}

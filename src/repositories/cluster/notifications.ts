@@ -1,0 +1,58 @@
+import {err, ok, ResultAsync} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import {isRealAddress, type Matcher, type NotificationSetup} from '../../domain/job/notifications.js'
+import type {Connection} from '../../proxmox/connection.js'
+import {asFlag, asText, records, requestAndParse, type Fields} from '../reply.js'
+
+/** The routing of notifications: `/cluster/notifications`. */
+export class NotificationRepository {
+  constructor(private readonly connection: Pick<Connection, 'api'>) {}
+
+  /** Fails with `permission` without Mapping.Audit on `/mapping/notifications`. */
+  setup(): ResultAsync<NotificationSetup, Failure> {
+    const {access, cluster} = this.connection.api
+    const {notifications} = cluster
+    return ResultAsync.combine([
+      requestAndParse('list the notification matchers', () => notifications.matchers.$get(), records),
+      requestAndParse('list the notification targets', () => notifications.targets.$get(), records),
+      requestAndParse('list the sendmail targets', () => notifications.endpoints.sendmail.$get(), records),
+      requestAndParse('list the SMTP targets', () => notifications.endpoints.smtp.$get(), records),
+      requestAndParse('list the users', () => access.users.$get(), records),
+    ] as const)
+      .map(([matchers, targets, sendmail, smtp, users]): NotificationSetup => {
+        const silent = [...sendmail, ...smtp].filter((target) => !hasRecipient(target, users)).map(({name}) => name)
+        const working = targets.filter(({disable, name}) => !asFlag(disable) && !silent.includes(name))
+        return {
+          matchers: matchers.filter(({disable}) => !asFlag(disable)).map(matcherFrom),
+          targets: new Set(working.map(({name}) => String(name))),
+        }
+      })
+      .orElse((failed) =>
+        failed.kind === 'not-supported' ? ok({matchers: [], targets: new Set<string>()}) : err(failed),
+      )
+  }
+}
+
+function hasRecipient(target: Fields, users: readonly Fields[]): boolean {
+  const mayHaveAddress = (id: string): boolean => {
+    // The list omits users whom the login may not see.
+    const user = users.find(({userid}) => userid === id)
+    return user === undefined || isRealAddress(asText(user.email) ?? '')
+  }
+  return textsOf(target.mailto).some(isRealAddress) || textsOf(target['mailto-user']).some(mayHaveAddress)
+}
+
+function matcherFrom(row: Fields): Matcher {
+  return {
+    mode: row.mode === 'any' ? 'any' : 'all',
+    isInverted: asFlag(row['invert-match']),
+    severities: textsOf(row['match-severity']),
+    fields: textsOf(row['match-field']),
+    hasCalendar: textsOf(row['match-calendar']).length > 0,
+    targets: textsOf(row.target),
+  }
+}
+
+function textsOf(value: unknown): string[] {
+  return [value].flat().flatMap((item) => asText(item) ?? [])
+}

@@ -1,0 +1,71 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {hasPrivilege} from '../../domain/access/permissions.js'
+import type {AuditFacts} from '../../domain/audit/facts.js'
+import {auditReport, type AuditOptions, type AuditReport} from '../../domain/audit/report.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {byVmid} from '../../domain/guest.js'
+import {AccessRepository} from '../../repositories/access/access.js'
+import {Service} from '../service.js'
+import {ClusterFactsReader} from './cluster-facts.js'
+import {GuestFactsReader} from './guest-facts.js'
+import {AuditRequests} from './requests.js'
+import {storageServers} from './storage-servers.js'
+
+const TIMEOUT_MS = 60_000
+
+export interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
+  /** The guests to audit. Default: all. */
+  readonly vmids?: readonly number[]
+  /** True if all guests include the templates. */
+  readonly templates?: boolean
+  /** The time limit for each request. */
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal
+  onProgress?(done: number, total: number): void
+}
+
+/** Checks whether the existing backups would bring the guests back. Sends only GET requests. */
+export class BackupAuditService extends Service {
+  /** Collects the facts, and judges them by the rules in `domain/audit`. Fails like `collect`. */
+  audit(query: AuditQuery = {}): ResultAsync<AuditReport, Failure> {
+    return this.collect(query).map((facts) => auditReport(facts, {...query, isSelection: query.vmids !== undefined}))
+  }
+
+  /**
+   * Fails only if the cluster does not answer, with `permission` if the login sees no guest, or with `interrupted`.
+   * Any other failure leaves a gap in the facts.
+   */
+  collect({
+    onProgress,
+    signal,
+    templates,
+    timeoutMs = TIMEOUT_MS,
+    vmids,
+  }: AuditQuery): ResultAsync<AuditFacts, Failure> {
+    const {cluster, pve} = this
+    return safeTry(async function* () {
+      const [resources, permissions] = yield* ResultAsync.combine([
+        cluster.current({storages: 'all'}),
+        pve.repository(AccessRepository).permissions(),
+      ] as const)
+      if (resources.guests.length === 0 && !hasPrivilege(permissions, '/vms/*', 'VM.Audit')) {
+        return fail('permission', 'cannot audit the backups: this login may not see any guest', {
+          hint: 'Give it the role PVEAuditor on /',
+        })
+      }
+
+      const requests = new AuditRequests(timeoutMs, signal)
+      const facts = await new ClusterFactsReader(pve, requests, resources, permissions).read()
+      const reader = new GuestFactsReader(pve, requests, facts)
+      const guests = resources.guests
+        .filter(({template, vmid}) => vmids?.includes(vmid) ?? (templates || !template))
+        .sort(byVmid)
+      let done = 0
+      const audited = await Promise.all(
+        guests.map((guest) => reader.read(guest).finally(() => onProgress?.(++done, guests.length))),
+      )
+      const servers = await storageServers(pve, requests, facts, audited)
+      return signal?.aborted ? fail('interrupted', 'the audit was interrupted') : ok({...facts, audited, servers})
+    })
+  }
+}

@@ -1,0 +1,153 @@
+import type {Result} from 'neverthrow'
+import {hasPrivilege, type Permissions} from '../../domain/access/permissions.js'
+import type {AuditedJob, ClusterFacts, NodeFacts, SkippedCheck} from '../../domain/audit/facts.js'
+import {parseRetention} from '../../domain/backup/retention.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {defined} from '../../domain/defined.js'
+import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {guestsOfJob, jobsOnNode, type BackupJob} from '../../domain/job/job.js'
+import type {ClusterNode} from '../../domain/node/node.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {NotificationRepository} from '../../repositories/cluster/notifications.js'
+import type {Pve} from '../../repositories/pve.js'
+import {BackupRepository} from '../../repositories/storage/backups.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
+import {BackupInventoryService} from '../backup/find.js'
+import {JobHistoryService} from '../job/history.js'
+import {Inventory} from '../lookup/inventory.js'
+import {within} from '../operation/within.js'
+import type {AuditRequests} from './requests.js'
+
+/** Reads the facts that all guests share, for one audit. A failed request becomes a skipped check. */
+export class ClusterFactsReader {
+  readonly #skipped: SkippedCheck[] = []
+
+  constructor(
+    private readonly pve: Pve,
+    private readonly requests: AuditRequests,
+    private readonly resources: ClusterResources,
+    private readonly permissions: Permissions,
+  ) {}
+
+  async read(): Promise<ClusterFacts> {
+    const {permissions, pve, requests, resources} = this
+    const [jobs, storages, notifications, status] = await Promise.all([
+      this.#attempt('backup jobs', 'Sys.Audit on /', pve.repository(JobRepository).list()),
+      this.#attempt('storage settings', 'Datastore.Audit on /storage', pve.repository(StorageRepository).list()),
+      this.#attempt(
+        'notifications',
+        'Mapping.Audit on /mapping/notifications',
+        pve.repository(NotificationRepository).setup(),
+      ),
+      this.#attempt('node addresses', 'Sys.Audit on /', pve.repository(Inventory).status()),
+    ])
+    const nodes = new Map<string, NodeFacts>()
+    await Promise.all(
+      resources.nodes.map(async (node) => {
+        const address = status?.members.find((member) => member.node === node.node)?.ip
+        nodes.set(node.node, {
+          ...(await this.#node(node, jobs ?? [])),
+          ...defined({address, rootBytes: node.diskBytes}),
+        })
+      }),
+    )
+
+    // The backups are listed after the tasks, so that the list has the backups of every run that has ended.
+    const answering = resources.nodes.filter(({node}) => nodes.get(node)?.isOnline)
+    const {backups, unseen} = await pve
+      .service(BackupInventoryService)
+      .survey({...resources, nodes: answering}, {permissions, timeoutMs: requests.timeoutMs})
+    for (const {node, reason, storage} of unseen)
+      this.#skipped.push({check: `backups on ${storage} of ${node}`, reason})
+    const seesAllGuests = this.#require('guests that are hidden from this login', '/vms', 'VM.Audit')
+    const seesAllStorages = this.#require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
+    const limited = new Set(backups.filter(({detailsHidden}) => detailsHidden).map(({storage}) => storage))
+    for (const storage of limited) {
+      const privileges = ['VM.Backup on /vms', `Datastore.AllocateSpace on /storage/${storage}`]
+      this.#lacks(`owner, disks, size, verification and key of the backups on ${storage}`, privileges)
+    }
+
+    return defined({
+      nowMs: pve.serverClock.now(),
+      guests: resources.guests,
+      seesAllGuests,
+      seesAllStorages: seesAllStorages && storages !== undefined,
+      nodes,
+      jobs: jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes)))),
+      storages: storages ?? [],
+      usage: resources.storages,
+      unlisted: unseen,
+      backups,
+      notifications,
+      skipped: this.#skipped.toSorted((a, b) => a.check.localeCompare(b.check)),
+    })
+  }
+
+  async #node({node, status}: ClusterNode, jobs: readonly BackupJob[]): Promise<NodeFacts> {
+    const check = `backup runs on ${node}`
+    if (status === 'offline') {
+      this.#skipped.push({check, reason: 'the node is offline'})
+      return {isOnline: false}
+    }
+
+    const local = jobsOnNode(jobs, node, this.resources.guests)
+    const history = await this.requests.send(node, () => this.pve.service(JobHistoryService).read(node, local))
+    if (history.isErr()) {
+      this.#skip(check, `Sys.Audit on /nodes/${node}`, history.error)
+      return {isOnline: !isOutcomeUnknown(history.error) && history.error.kind !== 'node-offline'}
+    }
+
+    for (const [id, runs] of history.value.runs) {
+      if (runs.some(({log, state}) => log === undefined && state !== 'running'))
+        this.#skipped.push({check: `the last run of job ${id} on ${node}`, reason: 'its log cannot be read'})
+    }
+
+    return {isOnline: true, history: history.value}
+  }
+
+  /** A job without its own storage or retention takes them from the node's `vzdump.conf` and from the storage. */
+  async #withDefaults(
+    job: BackupJob,
+    storages: readonly StorageDefinition[],
+    nodes: ReadonlyMap<string, NodeFacts>,
+  ): Promise<AuditedJob> {
+    const node = guestsOfJob(job, this.resources.guests).find((guest) => nodes.get(guest.node)?.isOnline)?.node
+    const isComplete = job.storage !== undefined && job.keep !== undefined
+    if (isComplete || !job.enabled || node === undefined) return {...job, storage: job.storage ?? 'local'}
+
+    const answer = await this.requests.send(node, () =>
+      this.pve.repository(BackupRepository).defaults(node, job.storage),
+    )
+    const defaults = answer.unwrapOr(undefined)
+    const storage = job.storage ?? defaults?.storage ?? 'local'
+    const rules =
+      defaults?.keep ?? storages.find((candidate) => candidate.storage === storage)?.options['prune-backups']
+    return {...job, storage, keep: job.keep ?? parseRetention(String(rules ?? 'keep-all=1')).unwrapOr({})}
+  }
+
+  async #attempt<T>(
+    check: string,
+    privilege: string,
+    request: PromiseLike<Result<T, Failure>>,
+  ): Promise<T | undefined> {
+    const result = await within(request, this.requests.timeoutMs)
+    if (result.isErr()) this.#skip(check, privilege, result.error)
+    return result.unwrapOr(undefined)
+  }
+
+  #require(check: string, path: string, privilege: string): boolean {
+    const isGranted = hasPrivilege(this.permissions, `${path}/*`, privilege)
+    if (!isGranted) this.#lacks(check, [`${privilege} on ${path}`])
+    return isGranted
+  }
+
+  #skip(check: string, privilege: string, {kind, message}: Failure): void {
+    if (kind === 'permission') this.#lacks(check, [privilege])
+    else this.#skipped.push({check, reason: message})
+  }
+
+  #lacks(check: string, privileges: readonly string[]): void {
+    this.#skipped.push({check, reason: `needs ${privileges.join(' and ')}`, privileges})
+  }
+}

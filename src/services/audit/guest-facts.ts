@@ -1,0 +1,109 @@
+import {enabledJobs} from '../../domain/audit/coverage.js'
+import {
+  timeOf,
+  type ClusterFacts,
+  type GuestConfig,
+  type GuestFacts,
+  type InspectedBackup,
+} from '../../domain/audit/facts.js'
+import {lifetimeOf, madeElsewhere} from '../../domain/audit/lifetime.js'
+import {newestFirst, type Backup} from '../../domain/backup/backup.js'
+import {isUsable} from '../../domain/backup/coverage.js'
+import {parseSavedConfig} from '../../domain/backup/saved-config.js'
+import {isOutcomeUnknown} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
+import {isSameGuest} from '../../domain/guest/identity.js'
+import {isInFuture} from '../../domain/time/clock.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
+import {BackupRepository} from '../../repositories/storage/backups.js'
+import {passedThroughControllers} from '../device/controllers.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {Inventory} from '../lookup/inventory.js'
+import type {AuditRequests} from './requests.js'
+
+/** Reads the facts of single guests. That usually takes two requests: the current and the last saved configuration. */
+export class GuestFactsReader {
+  readonly #isFromElsewhere: (backup: Backup) => boolean
+
+  constructor(
+    private readonly pve: Pve,
+    private readonly requests: AuditRequests,
+    private readonly facts: ClusterFacts,
+  ) {
+    this.#isFromElsewhere = madeElsewhere(facts)
+  }
+
+  async read(guest: Guest): Promise<GuestFacts> {
+    const {facts, pve} = this
+    const backups = facts.backups
+      .filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
+      // A damaged backup stays in the list, because the rules report it.
+      .filter((backup) => (isUsable(backup) || backup.verified === false) && !isInFuture(timeOf(backup), facts.nowMs))
+    const unread = {guest, backups, foreign: [], controllers: []}
+    if (facts.nodes.get(guest.node)?.isOnline !== true) return unread
+
+    const answer = await this.requests.send(guest.node, () =>
+      followingMigration(pve.repository(Inventory), guest, (located) =>
+        pve.repository(GuestRepository).config(located, {current: true}),
+      ),
+    )
+    if (answer.isErr()) return {...unread, failure: answer.error}
+    const config = answer.value
+    return {
+      guest,
+      config,
+      controllers: await passedThroughControllers(pve, guest, config),
+      ...(await this.#sortByOwner(guest, config, backups)),
+    }
+  }
+
+  /** Reading every backup would take minutes. This reads the newest on each storage in use, and one suspicious older one. */
+  async #sortByOwner(
+    guest: Guest,
+    config: GuestConfig,
+    listed: readonly Backup[],
+  ): Promise<Pick<GuestFacts, 'backups' | 'foreign'>> {
+    const {createdMs, deletedMs} = lifetimeOf(guest, config, this.facts)
+    const foreign = new Set(listed.filter((backup) => timeOf(backup) < createdMs))
+    const inspected = new Map<Backup, InspectedBackup>()
+    const inspect = async (backup: Backup): Promise<InspectedBackup> => {
+      const result = inspected.get(backup) ?? (await this.#inspect(backup, guest))
+      inspected.set(backup, result)
+      if (result.saved !== undefined && !isSameGuest(guest.type, config, result.saved)) foreign.add(backup)
+      return result
+    }
+
+    const candidates = listed.filter((backup) => !foreign.has(backup) && isUsable(backup))
+    const byJob = enabledJobs(guest, this.facts).map((job) => candidates.filter(({storage}) => storage === job.storage))
+    for (const backups of [candidates, ...byJob]) {
+      for (const backup of backups) {
+        const {unreadable} = await inspect(backup)
+        const failures = backups.filter((other) => inspected.get(other)?.unreadable !== undefined).length
+        // A second failure points to the storage instead of the archives.
+        if (unreadable === undefined ? !foreign.has(backup) : failures > 1 || isOutcomeUnknown(unreadable)) break
+      }
+    }
+
+    const older = candidates.filter((backup) => !inspected.has(backup))
+    const suspect =
+      older.find((backup) => timeOf(backup) < deletedMs || this.#isFromElsewhere(backup)) ??
+      older.find(({notes}) => notes !== candidates[0]?.notes)
+    if (suspect !== undefined && foreign.size === 0) await inspect(suspect)
+    return {
+      backups: listed.filter((backup) => !foreign.has(backup)).map((backup) => inspected.get(backup) ?? backup),
+      foreign: [...foreign].sort(newestFirst),
+    }
+  }
+
+  async #inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {
+    if (backup.detailsHidden) return backup
+    // Asking the guest's own node spreads the work over the cluster.
+    const isOnOwnNode = this.facts.usage.some(
+      ({available, node, storage}) => available && node === guest.node && storage === backup.storage,
+    )
+    const node = backup.shared && isOnOwnNode ? guest.node : backup.node
+    const text = await this.requests.send(node, () => this.pve.repository(BackupRepository).config(node, backup.volume))
+    return text.isOk() ? {...backup, saved: parseSavedConfig(text.value).values} : {...backup, unreadable: text.error}
+  }
+}

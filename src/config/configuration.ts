@@ -1,3 +1,4 @@
+import type {IgnoreRule} from '../domain/audit/ignore.js'
 import type {SshSettings} from '../domain/shell/ssh-command.js'
 import type {CreationDefaults} from '../domain/create/defaults.js'
 import type {CloudImage} from '../domain/template/image-catalogue.js'
@@ -48,8 +49,8 @@ export interface ContextSettings {
   readonly defaults: CreationDefaults
   /** Overrides of the defaults, by node. */
   readonly nodes: Readonly<Record<string, CreationDefaults>>
-  /** Findings of the backup audit that are intended: `CODE` or `CODE:GUEST`. */
-  readonly auditIgnore?: readonly string[]
+  /** Findings of the backup audit that are intended. */
+  readonly auditIgnore?: readonly IgnoreRule[]
   /** Maximum fraction of a node's memory to allocate to guests (1 means all); see `PlacementPolicy`. */
   readonly memoryCeiling?: number
   /** SSH settings, for the few tasks that the API cannot do. */

@@ -1,3 +1,4 @@
+import {parseIgnoreRule} from '../../domain/audit/ignore.js'
 import {importName, parseChecksum} from '../../domain/file/image.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {closest} from '../../domain/text/suggest.js'
@@ -22,8 +23,25 @@ export function crossChecks(value: unknown): Finding[] {
   const {contexts, images} = asFields(value)
   return [
     ...Object.entries(asFields(contexts)).flatMap(([name, context]) => checkContext(name, asFields(context))),
+    ...Object.entries(asFields(contexts)).flatMap(([name, context]) => checkAudit(name, asFields(context))),
     ...Object.entries(asFields(images)).flatMap(([name, image]) => checkImage(name, asFields(image))),
   ]
+}
+
+function checkAudit(name: string, context: Fields): Finding[] {
+  const {ignore} = asFields(context.audit)
+  if (!Array.isArray(ignore)) return []
+  return ignore.flatMap((text: unknown, index) => {
+    if (typeof text !== 'string') return []
+    const rule = parseIgnoreRule(text)
+    if (rule.isOk()) return []
+    const {hint = ''} = rule.error
+    return {
+      path: ['contexts', name, 'audit', 'ignore', index],
+      message: 'is not a valid CODE or CODE:GUEST',
+      remedy: hint.charAt(0).toLowerCase() + hint.slice(1),
+    }
+  })
 }
 
 function checkImage(name: string, image: Fields): Finding[] {

@@ -1,3 +1,4 @@
+import {parseIgnoreRule} from '../../domain/audit/ignore.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {CreationDefaults} from '../../domain/create/defaults.js'
 import path from 'node:path'
@@ -57,7 +58,9 @@ function contextOf(name: string, raw: RawContext, folders: Folders): ContextSett
     ...(login !== undefined && {login}),
     defaults: creationOf(raw.defaults ?? {}),
     nodes: mapValues(raw.nodes ?? {}, creationOf),
-    ...(raw.audit?.ignore !== undefined && {auditIgnore: raw.audit.ignore}),
+    ...(raw.audit?.ignore !== undefined && {
+      auditIgnore: raw.audit.ignore.flatMap((text) => parseIgnoreRule(text).unwrapOr([])),
+    }),
     ...(raw.placement?.memoryCeiling !== undefined && {memoryCeiling: raw.placement.memoryCeiling / 100}),
     ...(raw.ssh !== undefined && {ssh: sshOf(raw.ssh, folders)}),
   }

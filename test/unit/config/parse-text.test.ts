@@ -118,6 +118,19 @@ machineClasses:
     ])
   })
 
+  it('reports the position of an unknown code in audit.ignore', () => {
+    const text = `contexts:
+  lab:
+    endpoints: https://pve1.lan:8006
+    audit: {ignore: [no-job:db, same-nod]}
+`
+    expect(problems(text)).to.deep.equal([
+      '4:33 contexts.lab.audit.ignore[1] is not a valid CODE or CODE:GUEST | did you mean same-node?',
+    ])
+    const {contexts} = parseText(text.replace('same-nod', 'same-node'), folders)._unsafeUnwrap()
+    expect(contexts.lab?.auditIgnore).to.deep.equal([{code: 'no-job', guest: 'db'}, {code: 'same-node'}])
+  })
+
   it('reports every problem at once, in the order of the file', () => {
     const text = `currentContxt: lab
 contexts:

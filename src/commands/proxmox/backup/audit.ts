@@ -52,14 +52,14 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
   async run(): Promise<AuditReport> {
     const {argv, flags} = await this.parse(BackupAudit)
     const {auditIgnore = []} = await this.settings()
-    const ignore = this.unwrap(Result.combine([...auditIgnore, ...(flags.ignore ?? [])].map(parseIgnoreRule)))
+    const ignore = this.unwrap(Result.combine((flags.ignore ?? []).map(parseIgnoreRule)))
     const vmids = await this.chosenVmids(argv as string[], flags.selector ?? [], flags.templates)
     const service = await this.use(BackupAuditService)
     this.progress.start('audit the backups')
     const report = await this.unwrap(
       service.audit({
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
-        ignore,
+        ignore: [...auditIgnore, ...ignore],
         templates: flags.templates,
         signal: this.signal,
         onProgress: (done, total) => this.progress.update('audit the backups', done / total),

@@ -1,4 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {contentFaults} from '../../domain/audit/contents.js'
+import {newestGood, timeOf, type GuestFacts} from '../../domain/audit/facts.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {
   quorumRisk,
@@ -306,16 +308,19 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
     const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
+    const hasBackup = (subject: GuestFacts, nowMs: number): boolean => {
+      const newest = newestGood(subject)
+      // Without its saved configuration, the backup may be another guest's.
+      if (newest?.saved === undefined || suspectBackups.has(newest.volume)) return false
+      const isEmpty = contentFaults(subject).some(({code}) => code === 'no-disks')
+      return !isEmpty && nowMs - timeOf(newest) <= maxAgeSeconds * 1000
+    }
+
     return this.pve
       .service(BackupAuditService)
-      .audit({vmids: guests.map(({vmid}) => vmid)})
-      .map((report) =>
-        report.guests
-          .filter(
-            ({ageSeconds = Infinity, codes, newest}) =>
-              ageSeconds > maxAgeSeconds || codes.includes('no-disks') || suspectBackups.has(newest?.volume ?? ''),
-          )
-          .map((guest) => nameOf(guest)),
+      .collect({vmids: guests.map(({vmid}) => vmid)})
+      .map(({audited, nowMs}) =>
+        audited.filter((subject) => !hasBackup(subject, nowMs)).map(({guest}) => nameOf(guest)),
       )
   }
 }

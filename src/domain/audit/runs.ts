@@ -42,9 +42,12 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
 }
 
 /** Applies a fixed limit to the age of the newest good backup, whatever the schedules say. */
-export function ageFaults(subject: GuestFacts, {nowMs}: AuditFacts, maxAgeMs: number): Fault[] {
+export function ageFaults(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number): Fault[] {
   const newest = newestGood(subject)
-  if (newest !== undefined && nowMs - timeOf(newest) <= maxAgeMs) return []
+  if (newest !== undefined && facts.nowMs - timeOf(newest) <= maxAgeMs) return []
+  // A newer backup may be on a storage that could not be listed.
+  const offline = facts.storages.flatMap(({storage}) => offlineStorage(storage, subject.guest, facts) ?? [])
+  if (offline.length > 0) return offline
   const fix = newest && backUpNow(newest.storage)
   return [problem('backup-too-old', `no backup from the last ${formatDuration(maxAgeMs / 1000)} was found`, {fix})]
 }
@@ -62,7 +65,7 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
 
   const failed = run && failedBackup(context, run, facts)
   if (failed?.severity === 'problem') return [failed]
-  const fault = offlineStorage(context, facts) ?? overdueBackup(context, facts) ?? failed
+  const fault = offlineStorage(context.job.storage, subject.guest, facts) ?? overdueBackup(context, facts) ?? failed
   if (fault !== undefined) return [fault]
   if (run?.log?.guests.get(subject.guest.vmid)?.isUnfrozen !== true) return []
   const reason = 'the guest agent did not freeze the file systems, so the backup is like a disk after a power cut'
@@ -109,12 +112,10 @@ function causeOf(error: string): string {
   return error.replace(/^VM \d+ /, '')
 }
 
-function offlineStorage({job, subject}: JobOfGuest, facts: AuditFacts): Fault | undefined {
-  const isShared = storageNamed(facts, job.storage)?.shared === true
-  const unlisted = facts.unlisted.find(
-    ({node, storage}) => storage === job.storage && (isShared || node === subject.guest.node),
-  )
-  return unlisted && warning('storage-offline', `the backups on ${job.storage} cannot be listed: ${unlisted.reason}`)
+function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {
+  const isShared = storageNamed(facts, name)?.shared === true
+  const unlisted = facts.unlisted.find(({node, storage}) => storage === name && (isShared || node === guest.node))
+  return unlisted && warning('storage-offline', `the backups on ${name} cannot be listed: ${unlisted.reason}`)
 }
 
 function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefined {

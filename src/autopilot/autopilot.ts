@@ -1,4 +1,5 @@
 import type {Result} from 'neverthrow'
+import type {IgnoreRule} from '../domain/audit/ignore.js'
 import type {Failure} from '../domain/failure.js'
 import type {SshSettings} from '../domain/shell/ssh-command.js'
 import type {Pve, Timing} from '../repositories/pve.js'
@@ -60,6 +61,8 @@ export interface Installation {
   login(): Promise<string>
   /** Returns the SSH settings for the nodes. SSH is used for operations that the Proxmox API does not offer. */
   ssh(): Promise<SshSettings | undefined>
+  /** Returns `audit.ignore` of the cluster's context. */
+  auditIgnore?(): Promise<readonly IgnoreRule[] | undefined>
   waitOptions(timeoutMs: number): WaitOptions
 }
 

@@ -36,13 +36,14 @@ export default class Doctor extends BaseCommand<DoctorReport> {
 
   override async run(): Promise<DoctorReport> {
     const {flags} = await this.parse(Doctor)
-    const {login, ssh} = await this.settings()
+    const {auditIgnore = [], login, ssh} = await this.settings()
     const checks = CHECK_NAMES.filter(
       (name) => (flags.check ?? CHECK_NAMES).includes(name) && !flags.skip?.includes(name),
     )
     const doctor = new DoctorService(await this.pve(), {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
+      auditIgnore,
       ...(ssh !== undefined && {ssh}),
     })
     this.progress.start('check the cluster')

@@ -59,21 +59,22 @@ describe('doctor', () => {
     for (const [path = '', ...data] of seeds)
       await run(['proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair])])
     await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
+    await run(['proxmox', 'storage', 'set', 'nas', '--nodes', 'pve1,pve2,pve3'])
+    await run(['proxmox', 'user', 'set', 'root@pam', '--email', 'admin@homelab.test'], ROOT)
     await simulator.faults.add({kind: 'lock', vmid: 101})
 
     const {exitCode, findings, summary} = await examine([], ROOT)
     expect(seen(findings)).to.deep.equal([
       'error locks: git',
+      'error backups: db, git, ci, scratch, dns, proxy, playground',
       'error services: pve3',
       'error certificates: pve2',
-      'warning backups: db, git, ci, scratch, dns, proxy, playground',
-      'warning backups: db, git, ci, scratch, dns, proxy, playground',
       'warning updates: pve1, pve2, pve3',
       'info disks: nas:999/vm-999-disk-0.qcow2',
       'info disks: scratch',
       'info snapshots: git',
     ])
-    expect(summary).to.deep.include({errors: 3, warnings: 3, infos: 3})
+    expect(summary).to.deep.include({errors: 4, warnings: 1, infos: 3})
     expect(exitCode).to.equal(10)
 
     for (const argv of findings.flatMap(({fix = ''}) => commandsOf(fix))) {
@@ -81,6 +82,7 @@ describe('doctor', () => {
       expect(failed, `${argv.join(' ')}\n${stderr}`).to.equal(0)
     }
 
+    await run(['proxmox', 'backup', 'run', '--all', '--storage', 'nas'])
     expect(await examine([], ROOT)).to.deep.include({exitCode: 0, findings: []})
   })
   it('checks the other nodes while one does not answer', async () => {

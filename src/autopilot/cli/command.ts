@@ -362,6 +362,7 @@ export abstract class AutopilotCommand extends BaseCommand {
         return login?.kind === 'token' ? login.id : (login?.username ?? '')
       },
       ssh: async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh,
+      auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
     return autopilot

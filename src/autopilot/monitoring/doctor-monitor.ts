@@ -3,6 +3,7 @@ import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
+import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
@@ -28,7 +29,7 @@ const FULL_STEPS = 12
  * The `homelab doctor` checks that may send one request per guest. Because of that cost, their unresolved problems are
  * rechecked less often.
  */
-const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'snapshots'])
+const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'jobs', 'snapshots'])
 const COSTLY_STEPS = 4
 
 /** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
@@ -73,11 +74,12 @@ export class DoctorMonitor {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return
     const [login, ssh] = [await installation.login(), await installation.ssh()]
+    const auditIgnore = await installation.auditIgnore?.()
     const settings = {timeoutMs: TIMEOUT_MS, login, isCovered: (guest: Guest) => this.isCovered(guest)}
-    const doctor = new DoctorService(pve.value, {...settings, ...defined({ssh})})
+    const doctor = new DoctorService(pve.value, {...settings, ...defined({auditIgnore, ssh})})
     const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
     const selected = CHECK_NAMES.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
-    const found = await doctor.examine(selected)
+    const found = (await doctor.examine(selected)).filter((finding) => !isBackupRisk(finding))
     // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
@@ -96,9 +98,7 @@ export class DoctorMonitor {
   private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
-    const all = found.filter((finding) => !isMonitored(finding)).map((finding) => [idOf(finding), finding] as const)
-    // The problems are sorted by severity, so keeping the first one for each ID keeps the most severe one.
-    const current = new Map(all.filter(([id], at) => all.findIndex(([other]) => other === id) === at))
+    const current = mergedById(found.filter((finding) => !isMonitored(finding)))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({message}) => message === 'offline')?.subject
     for (const [id, finding] of current)
@@ -134,17 +134,19 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', '
  * @param offlineNode the name of a node that is offline, if there is one
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
-  const {check, evidence, fix = '', message, severity, subject} = finding
+  const {check, code, evidence, fix = '', message, severity, subject} = finding
   // Alerts must never suggest a command that an attacker could have injected. A single `homelab` command from `doctor`
   // is safe, because the names in it are shell-quoted.
   const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
+  // Of the backup audit's problems, only a failed run is urgent.
+  const errorSeverity = code === undefined || code === 'backup-failed' ? 'critical' : 'warning'
   return {
     event: 'cluster_problem',
     id,
-    severity: severity === 'error' ? 'critical' : severity,
+    severity: severity === 'error' ? errorSeverity : severity,
     name: `${subject}: ${message}`,
     body: evidence === undefined ? message : `${message} (${evidence})`,
     nextStep: step,
@@ -152,7 +154,12 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
   }
 }
 
-const needsStorages = (check: string): boolean => check === 'backups' || check === 'disks'
+/** True for the warnings of the backup audit, except failed runs. Most describe a lasting setup, and get no alert. */
+function isBackupRisk({code, severity}: Finding): boolean {
+  return code !== undefined && severity === 'warning' && code !== 'backup-failed' && code !== 'run-failed'
+}
+
+const needsStorages = (check: string): boolean => ['backups', 'disks', 'jobs'].includes(check)
 
 /**
  * True if a `doctor` check was incomplete because a node or storage is unreachable. Problems that the check found
@@ -179,13 +186,28 @@ function isMonitored({check, message}: Finding): boolean {
  * The `homelab doctor` checks that report one problem for all affected guests or nodes together. The problem keeps its
  * ID when the list of affected guests or nodes changes.
  */
-const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
+const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'jobs', 'updates'])
 
 /**
  * The `homelab doctor` checks for which a changed message is not a new problem. For example, a node's "certificate
  * expires soon" may later become "has expired".
  */
 const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
+
+/** Keeps the first problem of each ID, which is the most severe one, and adds the subjects of the others. */
+function mergedById(found: readonly Finding[]): Map<string, Finding> {
+  const merged = new Map<string, Finding>()
+  for (const [id, group] of groupBy(found, idOf)) {
+    const subjects = new Set(group.flatMap(({subject}) => subject.split(', ')))
+    const first = group[0]!
+    // The first fix would not cover the other subjects.
+    const {fix: _fix, ...withoutFix} = first
+    const subject = [...subjects].join(', ')
+    merged.set(id, subject === first.subject ? first : {...withoutFix, subject})
+  }
+
+  return merged
+}
 
 function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'subject'>): string {
   return ONE_PER_SUBJECT.has(check)

@@ -15,6 +15,8 @@ export interface AuditedJob extends BackupJob {
   readonly storage: string
 }
 
+export const NOTIFICATIONS_CHECK = 'notifications'
+
 /** A check that did not run. */
 export interface SkippedCheck {
   readonly check: string

@@ -1,3 +1,4 @@
+import type {AuditCode} from '../audit/codes.js'
 import type {Failure, FailureKind} from '../failure.js'
 import {shellLine, shellWord} from '../text/shell-words.js'
 
@@ -11,6 +12,8 @@ export interface Diagnosis {
   /** The node, storage or guest; several are separated by commas. */
   readonly subject: string
   readonly message: string
+  /** Only for findings of the backup audit. */
+  readonly code?: AuditCode
   readonly evidence?: string
   /** A command that works in any shell on this machine. */
   readonly fix?: string

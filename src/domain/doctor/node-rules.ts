@@ -1,3 +1,4 @@
+import {hasPrivilege, type Permissions} from '../access/permissions.js'
 import {keepsQuorum, type QuorumDevice} from '../cluster/votes.js'
 import type {ClusterStatus} from '../cluster/resources.js'
 import {nameOf, type Guest} from '../guest.js'
@@ -237,36 +238,34 @@ export function certificateFindings(
   })
 }
 
-type Permissions = Readonly<Record<string, unknown>>
-
-function has(permissions: Permissions, path: string, ...privileges: readonly string[]): boolean {
-  const granted = permissions[path] as Permissions | undefined
-  return privileges.every((privilege) => granted?.[privilege] !== undefined)
-}
-
 /** True if lists of backups and disks are complete: Proxmox VE leaves out what the login may not use. */
 export function seesVolumes(permissions: Permissions): boolean {
   return (
-    has(permissions, '/storage', 'Datastore.Allocate') ||
-    (has(permissions, '/storage', 'Datastore.Audit', 'Datastore.AllocateSpace') &&
-      has(permissions, '/vms', 'VM.Backup', 'VM.Config.Disk'))
+    hasPrivilege(permissions, '/storage/*', 'Datastore.Allocate') ||
+    (hasPrivilege(permissions, '/storage/*', 'Datastore.Audit') &&
+      hasPrivilege(permissions, '/storage/*', 'Datastore.AllocateSpace') &&
+      hasPrivilege(permissions, '/vms/*', 'VM.Backup') &&
+      hasPrivilege(permissions, '/vms/*', 'VM.Config.Disk'))
   )
 }
 
 /** True if the list of guests is complete. */
 export function seesGuests(permissions: Permissions): boolean {
-  return has(permissions, '/vms', 'VM.Audit')
+  return hasPrivilege(permissions, '/vms/*', 'VM.Audit')
 }
 
 /** True if the list of storages is complete. */
 export function seesStorages(permissions: Permissions): boolean {
-  return has(permissions, '/storage', 'Datastore.Audit') || has(permissions, '/storage', 'Datastore.Allocate')
+  return (
+    hasPrivilege(permissions, '/storage/*', 'Datastore.Audit') ||
+    hasPrivilege(permissions, '/storage/*', 'Datastore.Allocate')
+  )
 }
 
 /** Privileges that a user or API token lacks for these checks. */
 export function permissionFindings(login: string, permissions: Permissions, onNode: OnNode): Diagnosis[] {
   const missing = [
-    ...(has(permissions, '/', 'Sys.Audit') ? [] : ['Sys.Audit on /']),
+    ...(hasPrivilege(permissions, '/', 'Sys.Audit') ? [] : ['Sys.Audit on /']),
     ...(seesGuests(permissions) ? [] : ['VM.Audit on /vms']),
     ...(seesVolumes(permissions) ? [] : ['Datastore.Allocate on /storage']),
   ]

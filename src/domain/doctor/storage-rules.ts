@@ -1,4 +1,3 @@
-import type {GuestType} from '../guest.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {formatSize} from '../text/size.js'
@@ -9,12 +8,7 @@ export interface ListedVolume {
   readonly volume: string
   readonly content: string
   readonly vmid?: number
-  readonly guestType?: GuestType
-  readonly createdAt?: string
-  readonly format?: string
   readonly sizeBytes?: number
-  readonly notes?: string
-  readonly verification?: string
 }
 
 export interface StorageOnNode extends NodeStorage {

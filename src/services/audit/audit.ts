@@ -3,8 +3,9 @@ import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {AuditFacts} from '../../domain/audit/facts.js'
 import {auditReport, type AuditOptions, type AuditReport} from '../../domain/audit/report.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {byVmid} from '../../domain/guest.js'
+import {byVmid, type Guest} from '../../domain/guest.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {ClusterFactsReader} from './cluster-facts.js'
 import {GuestFactsReader} from './guest-facts.js'
@@ -12,6 +13,8 @@ import {AuditRequests} from './requests.js'
 import {storageServers} from './storage-servers.js'
 
 const TIMEOUT_MS = 60_000
+/** Reading the current guests and storages takes several requests in a row. */
+const INVENTORY_REQUESTS = 4
 
 export interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   /** The guests to audit. Default: all. */
@@ -21,6 +24,8 @@ export interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   /** The time limit for each request. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
+  /** True for guests to leave out. Unlike `vmids`, this keeps the findings that concern no guest. */
+  readonly skip?: (guest: Guest) => boolean
   onProgress?(done: number, total: number): void
 }
 
@@ -38,6 +43,7 @@ export class BackupAuditService extends Service {
   collect({
     onProgress,
     signal,
+    skip,
     templates,
     timeoutMs = TIMEOUT_MS,
     vmids,
@@ -45,8 +51,8 @@ export class BackupAuditService extends Service {
     const {cluster, pve} = this
     return safeTry(async function* () {
       const [resources, permissions] = yield* ResultAsync.combine([
-        cluster.current({storages: 'all'}),
-        pve.repository(AccessRepository).permissions(),
+        within(cluster.current({storages: 'all'}), INVENTORY_REQUESTS * timeoutMs),
+        within(pve.repository(AccessRepository).permissions(), timeoutMs),
       ] as const)
       if (resources.guests.length === 0 && !hasPrivilege(permissions, '/vms/*', 'VM.Audit')) {
         return fail('permission', 'cannot audit the backups: this login may not see any guest', {
@@ -59,6 +65,7 @@ export class BackupAuditService extends Service {
       const reader = new GuestFactsReader(pve, requests, facts)
       const guests = resources.guests
         .filter(({template, vmid}) => vmids?.includes(vmid) ?? (templates || !template))
+        .filter((guest) => !skip?.(guest))
         .sort(byVmid)
       let done = 0
       const audited = await Promise.all(

@@ -1,6 +1,12 @@
 import type {Result} from 'neverthrow'
 import {hasPrivilege, type Permissions} from '../../domain/access/permissions.js'
-import type {AuditedJob, ClusterFacts, NodeFacts, SkippedCheck} from '../../domain/audit/facts.js'
+import {
+  NOTIFICATIONS_CHECK,
+  type AuditedJob,
+  type ClusterFacts,
+  type NodeFacts,
+  type SkippedCheck,
+} from '../../domain/audit/facts.js'
 import {parseRetention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
@@ -36,7 +42,7 @@ export class ClusterFactsReader {
       this.#attempt('backup jobs', 'Sys.Audit on /', pve.repository(JobRepository).list()),
       this.#attempt('storage settings', 'Datastore.Audit on /storage', pve.repository(StorageRepository).list()),
       this.#attempt(
-        'notifications',
+        NOTIFICATIONS_CHECK,
         'Mapping.Audit on /mapping/notifications',
         pve.repository(NotificationRepository).setup(),
       ),

@@ -1,8 +1,7 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
+import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import type {AuditCode} from '../../domain/audit/codes.js'
+import {auditFindings, type AuditCheck} from '../../domain/doctor/audit-rules.js'
 import {notChecked, type Diagnosis} from '../../domain/doctor/finding.js'
-import {isByAutopilot} from '../../domain/backup/autopilot-mark.js'
-import {backupCandidates, backupFindings, jobFindings, replicationFindings} from '../../domain/doctor/backup-rules.js'
 import {
   diskFindings,
   haFindings,
@@ -25,14 +24,10 @@ import {
   updateFindings,
   versionFindings,
 } from '../../domain/doctor/node-rules.js'
-import {
-  fullStorages,
-  unavailableStorages,
-  type ListedVolume,
-  type StorageOnNode,
-} from '../../domain/doctor/storage-rules.js'
+import {replicationFindings} from '../../domain/doctor/replication-rules.js'
+import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
-import {nameOf, type Guest} from '../../domain/guest.js'
+import {nameOf} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
@@ -40,17 +35,16 @@ import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {NodeInfoRepository} from '../../repositories/node/info.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
-import {BackupOwnerService} from '../backup/owner.js'
 import {UnlockService} from '../guest/unlock.js'
 import {Inventory} from '../lookup/inventory.js'
-import {JobLastRunService} from '../job/last-run.js'
 import {NodeInfoService} from '../node/info.js'
 import type {TargetResult} from '../operation/fan-out.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {isEnterprise} from '../../domain/node/package-sources.js'
 
-type Check = (facts: Facts) => ResultAsync<Diagnosis[], Failure>
+/** `selected` has the names of all checks of this run. */
+type Check = (facts: Facts, selected: readonly string[]) => ResultAsync<Diagnosis[], Failure>
 
 /** All checks, the most important first. `domain/doctor` decides what is a problem, and how to fix it. */
 export const CHECKS = {
@@ -105,42 +99,9 @@ export const CHECKS = {
           ),
     ),
 
-  backups: (facts) =>
-    ResultAsync.combine([
-      facts.resources(),
-      facts.respondingNodes(),
-      withContents(facts),
-      facts.within(facts.pve.repository(JobRepository).list(), SEVERAL_REQUESTS),
-    ] as const).andThen(([{guests}, nodes, storages, jobs]) => {
-      const isCovered = (guest: Guest) => facts.settings.isCovered?.(guest) === true
-      const checked = guests.filter((guest) => !guest.template && nodes.has(guest.node) && !isCovered(guest))
-      const verify = (guest: Guest) => new ResultAsync(ownBackups(facts, guest, storages))
-      return facts.ofEach(checked, verify, nameOf, SEVERAL_REQUESTS).map((results) => {
-        const own = new Set(results.flatMap((result) => (result.ok ? result.value : [])))
-        const verified = storages.map((storage) => ({
-          ...storage,
-          ...defined({volumes: storage.volumes?.filter((volume) => own.has(volume))}),
-        }))
-        return [
-          ...unavailableStorages(storages.filter(({content}) => content.includes('backup'))),
-          ...evaluateResults('backups', results, () => []),
-          ...backupFindings({
-            guests,
-            nodes,
-            jobs,
-            storages: verified,
-            unverified: new Set(checked.filter((_, index) => results[index]?.ok !== true).map(({vmid}) => vmid)),
-            nowMs: facts.pve.serverClock.now(),
-            isCovered,
-          }),
-        ]
-      })
-    }),
+  backups: (facts, selected) => fromAudit('backups', facts, selected),
 
-  jobs: (facts) =>
-    facts
-      .within(facts.pve.service(JobLastRunService).report(), SEVERAL_REQUESTS)
-      .map(({jobs, unread}) => [...jobFindings(jobs), ...(unread === undefined ? [] : [notChecked('jobs', unread)])]),
+  jobs: (facts, selected) => fromAudit('jobs', facts, selected),
 
   replications: (facts) =>
     ResultAsync.combine([
@@ -267,8 +228,8 @@ export const CHECKS = {
 export type CheckName = keyof typeof CHECKS
 
 /** Checks that read only data of the whole cluster, or report missing nodes themselves. */
-const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'ha', 'jobs', 'permissions', 'quorum'])
-const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'locks', 'replications', 'snapshots'])
+const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'ha', 'permissions', 'quorum'])
+const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'jobs', 'locks', 'replications', 'snapshots'])
 
 /**
  * Reports what a check has skipped without an error: nodes that do not respond, and guests or storages that the login cannot see.
@@ -296,25 +257,23 @@ export async function blindSpots(facts: Facts, check: CheckName, selected: reado
   return found
 }
 
-/** Returns the newest backup of a guest, and the newest one by the autopilot. Fails if the owner of a newer backup is unknown. */
-async function ownBackups(
-  {pve}: Facts,
-  guest: Guest,
-  storages: readonly StorageOnNode[],
-): Promise<Result<ListedVolume[], Failure>> {
-  const candidates = backupCandidates(guest, storages, pve.serverClock.now())
-  if (candidates.length === 0) return ok([])
-  const config = await pve.repository(GuestRepository).config(guest, {current: true})
-  const own: ListedVolume[] = []
-  for (const backups of [candidates, candidates.filter(({listed}) => isByAutopilot(listed.notes))]) {
-    const {newest, unverified} = await pve.service(BackupOwnerService).newest(guest.type, config, backups)
-    if (unverified !== undefined) return err(unverified)
-    if (newest === undefined) break
-    own.push(newest.listed)
-    if (isByAutopilot(newest.listed.notes)) break
-  }
-
-  return ok(own)
+/** One check's share of the backup audit, without the causes that another selected check reports. */
+function fromAudit(check: AuditCheck, facts: Facts, selected: readonly string[]): ResultAsync<Diagnosis[], Failure> {
+  const checkedStorages: ResultAsync<readonly StorageOnNode[], Failure> = selected.includes('storages')
+    ? facts.storages()
+    : okAsync([])
+  return ResultAsync.combine([facts.audit(), facts.resources(), checkedStorages] as const).map(
+    ([report, {guests}, storages]) => {
+      const backupStorages = storages.filter(({content}) => content.includes('backup'))
+      const isReported: Partial<Record<AuditCode, boolean>> = {
+        'guest-locked': selected.includes('locks'),
+        'storage-offline': unavailableStorages(backupStorages).length > 0,
+        'storage-nearly-full': fullStorages(backupStorages).length > 0,
+      }
+      const findings = report.findings.filter(({code}) => !isReported[code])
+      return auditFindings(check, {findings, skipped: report.skipped}, guests)
+    },
+  )
 }
 
 /** Evaluates the successful results, and adds a single finding for all missing ones. */
@@ -339,7 +298,7 @@ function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failu
     .andThen((permissions) =>
       seesVolumes(permissions)
         ? facts.storages()
-        : failAsync('permission', 'Datastore.Allocate on /storage is required to see all backups and disks'),
+        : failAsync('permission', 'Datastore.Allocate on /storage is required to see all disks'),
     )
 }
 

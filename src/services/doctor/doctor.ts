@@ -27,7 +27,7 @@ export class DoctorService {
 
     const found = await Promise.all(
       names.map(async (check): Promise<Finding[]> => {
-        const result = await CHECKS[check](this.facts)
+        const result = await CHECKS[check](this.facts, names)
         const diagnoses = result.isOk()
           ? [...result.value, ...(await blindSpots(this.facts, check, names))]
           : [notChecked(check, result.error)]

@@ -1,4 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import type {Permissions} from '../../domain/access/permissions.js'
+import type {IgnoreRule} from '../../domain/audit/ignore.js'
+import type {AuditReport} from '../../domain/audit/report.js'
 import type {ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
 import type {OnNode} from '../../domain/doctor/node-rules.js'
 import type {StorageOnNode} from '../../domain/doctor/storage-rules.js'
@@ -14,6 +17,7 @@ import {GuestRepository} from '../../repositories/guest/guests.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import {BackupAuditService} from '../audit/audit.js'
 import {Inventory} from '../lookup/inventory.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
@@ -31,6 +35,7 @@ export interface DoctorSettings {
   /** The user or API token: `root@pam`, `automation@pve!homelab`. */
   readonly login: string
   readonly ssh?: SshSettings
+  readonly auditIgnore?: readonly IgnoreRule[]
   /** True for guests whose backups are monitored elsewhere. */
   isCovered?(guest: Guest): boolean
 }
@@ -52,7 +57,7 @@ export class Facts {
     return this.once('resources', () => this.within(this.pve.repository(Inventory).resources(), SEVERAL_REQUESTS))
   }
 
-  permissions(): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
+  permissions(): ResultAsync<Permissions, Failure> {
     return this.once('permissions', () =>
       this.within(this.pve.repository(AccessRepository).permissions(), SEVERAL_REQUESTS),
     )
@@ -76,6 +81,20 @@ export class Facts {
   respondingNodes(): ResultAsync<ReadonlySet<string>, Failure> {
     return this.nodeReachability().map(
       (nodes) => new Set(nodes.flatMap(({ok: answers, target}) => (answers ? [target] : []))),
+    )
+  }
+
+  /** The backup audit, without covered guests and guests on nodes that do not respond. */
+  audit(): ResultAsync<AuditReport, Failure> {
+    const {pve, settings} = this
+    return this.once('audit', () =>
+      this.respondingNodes().andThen((nodes) =>
+        pve.service(BackupAuditService).audit({
+          ignore: settings.auditIgnore ?? [],
+          timeoutMs: settings.timeoutMs,
+          skip: (guest) => !nodes.has(guest.node) || settings.isCovered?.(guest) === true,
+        }),
+      ),
     )
   }
 

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 
 import type {QuorumDevice} from '../../../src/domain/cluster/votes.js'
-import {backupFindings, jobFindings, type BackupFacts} from '../../../src/domain/doctor/backup-rules.js'
 import type {Diagnosis} from '../../../src/domain/doctor/finding.js'
 import {
   diskFindings,
@@ -300,98 +299,6 @@ describe('doctor: guests', () => {
     const fixes = (mayUnlock: boolean) => lockFindings(locks, [DB, DNS, GIT], mayUnlock, onNode).map(({fix}) => fix)
     expect(fixes(true)).to.deep.equal(['homelab proxmox vm unlock db', 'pve1$ pct unlock 200'])
     expect(fixes(false)).to.deep.equal(['pve1$ qm unlock 100', 'pve1$ pct unlock 200'])
-  })
-
-  const backup = (vmid: number, days: number, more = {}) => ({
-    vmid,
-    content: 'backup',
-    guestType: 'qemu' as const,
-    createdAt: daysAgo(days),
-    volume: `nas:backup/vzdump-qemu-${vmid}-2027_01_01-00_00_00.vma.zst`,
-    ...more,
-  })
-  const job = {id: 'nightly', enabled: true, all: true, exclude: [], mode: 'snapshot', options: {}} as const
-  const backups = (more: Partial<BackupFacts>) =>
-    backupFindings({
-      guests: [DB, GIT, guest(9000, 'debian', {template: true})],
-      nodes: new Set(['pve1', 'pve2']),
-      jobs: [job],
-      storages: [storage('local', 'pve1'), storage('local', 'pve2')],
-      nowMs: NOW,
-      ...more,
-    })
-  const on = (...volumes: readonly ReturnType<typeof backup>[]) => [
-    storage('nas', 'pve1', {shared: true, volumes}),
-    storage('nas', 'pve2', {shared: true, volumes: undefined as never}),
-  ]
-
-  it('doctor reports guests without backups', () => {
-    expect(backups({storages: on(backup(100, 1), backup(101, 7))})).to.deep.equal([])
-    expect(brief(backups({storages: on(backup(100, 1), backup(101, 9))}))).to.deep.equal([
-      [
-        'warning',
-        'git',
-        'no backup in the last 8 days (the oldest is from 9d ago)',
-        'homelab proxmox backup run git --storage nas',
-      ],
-    ])
-    const useless = [
-      backup(100, 1, {guestType: 'lxc'}),
-      backup(100, 1, {verification: 'failed'}),
-      backup(100, 1, {content: 'images'}),
-      backup(100, -1),
-    ]
-    expect(brief(backups({storages: on(...useless)}))).to.deep.equal([
-      ['warning', 'db, git', 'no backup (searched nas)', 'homelab proxmox backup run --all --storage nas'],
-    ])
-  })
-
-  it('doctor gives no backup verdict if a storage could not be listed', () => {
-    const storages = [
-      storage('local', 'pve1'),
-      {...storage('local', 'pve2'), available: false, volumes: undefined as never},
-    ]
-    expect(backups({storages}).map(({subject}) => subject)).to.deep.equal(['db'])
-    expect(backups({nodes: new Set(['pve2'])}).map(({subject}) => subject)).to.deep.equal(['git'])
-  })
-
-  it('doctor reports guests without a backup job', () => {
-    const storages = on(backup(100, 1), backup(101, 1))
-    expect(brief(backups({storages, jobs: [{...job, enabled: false}]}))).to.deep.equal([
-      [
-        ...['warning', 'db, git', 'not in a backup job (0 enabled jobs)'],
-        'homelab proxmox job create --all --storage nas --schedule 02:00 --keep-daily 7 --keep-weekly 4',
-      ],
-    ])
-    expect(backups({storages, jobs: [{...job, exclude: [101]}]}).map(({subject}) => subject)).to.deep.equal(['git'])
-    const notes = 'db (homelab 20270130-020000-abcd db)'
-    const byAutopilot = on(backup(100, 9, {notes}), backup(100, 1), backup(101, 1, {notes}))
-    expect(backups({storages: byAutopilot, jobs: []}).map(({subject}) => subject)).to.deep.equal(['db'])
-    expect(backups({storages: on(), jobs: [], isCovered: ({vmid}) => vmid === 100})[0]?.subject).to.equal('git')
-  })
-
-  it('doctor reports failing backup jobs', () => {
-    const run = (state: 'failed' | 'ok') => ({state, startedAt: daysAgo(1), upids: ['UPID:pve1:']})
-    const jobs = [
-      {...job, lastRun: run('failed')},
-      {...job, id: 'weekly', lastRun: run('ok')},
-      {...job, id: 'new'},
-      {...job, id: 'off', enabled: false, lastRun: run('failed')},
-    ]
-    expect(jobFindings(jobs).map(({fix}) => fix)).to.deep.equal(['homelab proxmox job run nightly'])
-  })
-
-  it("doctor reports a backup storage that a guest's node lacks", () => {
-    const pbs = storage('pbs', 'pve1', {shared: true, type: 'pbs'})
-    const big = storage('big', 'pve1', {totalBytes: 9000})
-    const local = [storage('local', 'pve1'), storage('local', 'pve2')]
-    const chosen = (guests: readonly Guest[], storages: readonly StorageOnNode[]) =>
-      backups({guests, storages})[0]?.fix?.replace(/.*--storage /, '')
-    expect(chosen([DB], [...local, big, pbs])).to.equal('pbs')
-    expect(chosen([DB], [storage('nas', 'pve1', {shared: true, totalBytes: 9000}), pbs])).to.equal('pbs')
-    expect(chosen([DB], [...local, big])).to.equal('big')
-    expect(chosen([DB, GIT], [...local, big, pbs])).to.equal('local')
-    expect(chosen([DB, GIT], [big])).to.be.undefined
   })
 
   it('doctor reports unused disks', () => {

@@ -2,12 +2,15 @@ import {expect} from 'chai'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 import {setTimeout as sleep} from 'node:timers/promises'
 
+import type {AuditCode} from '../../../src/domain/audit/codes.js'
 import type {ClusterResources} from '../../../src/domain/cluster/resources.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {AccessRepository} from '../../../src/repositories/access/access.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {NodeInfoRepository} from '../../../src/repositories/node/info.js'
 import {NodeRepository} from '../../../src/repositories/node/nodes.js'
+import {BackupAuditService} from '../../../src/services/audit/audit.js'
+import type {CheckName} from '../../../src/services/doctor/checks.js'
 import {DoctorService} from '../../../src/services/doctor/doctor.js'
 import {Facts} from '../../../src/services/doctor/facts.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
@@ -46,6 +49,47 @@ describe("doctor's requests", () => {
 
   it('doctor sends each request once', async () => {
     expect(await facts.resources()).to.equal(await facts.resources())
+  })
+})
+
+describe('the backup audit in doctor', () => {
+  const auditIgnore = [{code: 'same-node'}] as const
+
+  async function examine(checks: readonly CheckName[], codes: readonly AuditCode[]) {
+    const pve = new StubPve()
+    const resources = {nodes: [], guests: [{vmid: 100, name: 'db', node: 'pve1'}], storages: []}
+    pve.stub(AccessRepository).version.returns(okAsync('9.2.1'))
+    pve.stub(AccessRepository).permissions.returns(okAsync({'/vms': {'VM.Audit': 1}}))
+    pve.stub(Inventory).resources.returns(okAsync(resources as unknown as ClusterResources))
+    pve.stub(Inventory).status.returns(okAsync({members: []} as never))
+    const {audit} = pve.stub(BackupAuditService)
+    const findings = codes.map((code) => ({
+      code,
+      severity: 'warning' as const,
+      vmids: [100],
+      message: '',
+      reason: `${code}: cause`,
+    }))
+    audit.returns(okAsync({guests: [], findings, ignored: [], skipped: []}))
+    const found = await new DoctorService(pve, {login: 'root@pam', timeoutMs: 100, auditIgnore}).examine(checks)
+    return {audit, lines: found.map(({check, message}) => `${check}: ${message}`)}
+  }
+
+  it('doctor runs one audit with its settings, and splits the findings between two checks', async () => {
+    const {audit, lines} = await examine(['backups', 'jobs'], ['backup-failed', 'no-job'])
+    expect(lines).to.deep.equal(['backups: no-job', 'jobs: backup-failed'])
+    expect(audit.callCount).to.equal(1)
+    expect(audit.firstCall.args[0]).to.include({ignore: auditIgnore, timeoutMs: 100})
+  })
+
+  it('an unknown guest makes both checks incomplete', async () => {
+    const {lines} = await examine(['backups', 'jobs'], ['storage-offline'])
+    expect(lines).to.deep.equal(['backups: not checked on db', 'jobs: not checked on db'])
+  })
+
+  it('doctor leaves a locked guest to the check for locks, if that runs', async () => {
+    expect((await examine(['backups'], ['guest-locked'])).lines).to.deep.equal(['backups: guest-locked'])
+    expect((await examine(['backups', 'locks'], ['guest-locked'])).lines).to.deep.equal([])
   })
 })
 

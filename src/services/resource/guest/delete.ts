@@ -1,11 +1,11 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
 import type {Backup} from '../../../domain/backup/backup.js'
-import {excludedDisks} from '../../../domain/backup/coverage.js'
+import {excludedDisks, vmCreationTime} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {isCloudInitVolume} from '../../../domain/device/disks.js'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
 import {topicOf, type Guest} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
@@ -14,7 +14,6 @@ import type {Pve} from '../../../repositories/pve.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../backup/find.js'
-import {BackupOwnerService} from '../../backup/owner.js'
 import {DeleteService, type GuestJobs} from '../../guest/delete.js'
 import type {Assessment, PlanContext, WriteContext} from '../kind.js'
 import {readState} from './read.js'
@@ -95,7 +94,14 @@ export async function newestBackup(
 ): Promise<Backup | undefined> {
   const listed = await pve.service(BackupInventoryService).list({}, [{type, vmid}])
   const backups = listed.isOk() ? listed.value.backups : []
-  return (await pve.service(BackupOwnerService).newest(type, ok(config), backups)).newest
+  for (const backup of backups.filter(({time}) => Date.parse(time) >= vmCreationTime(config))) {
+    const saved = await pve.repository(BackupRepository).config(backup.node, backup.volume)
+    if (saved.isOk() && isSameGuest(type, config, parseSavedConfig(saved.value).values)) return backup
+    // Stop if the server does not respond: every further request would also time out.
+    if (saved.isErr() && isOutcomeUnknown(saved.error)) break
+  }
+
+  return undefined
 }
 
 /** Plans the deletion. Purges only if Proxmox VE requires it, because purging also edits backup jobs. */

@@ -57,6 +57,10 @@ export default class BackupList extends BaseCommand<Backup[]> {
         (flags.type === undefined || backup.type === flags.type) &&
         (flags.protected === undefined || backup.protected === flags.protected),
     )
+    if (chosen.some(({detailsHidden}) => detailsHidden))
+      await this.warning(
+        'sizes, notes and other details are hidden: they need VM.Backup on the guest and Datastore.AllocateSpace on the storage',
+      )
     return this.present<Backup[], Backup>(chosen, {
       columns: backupColumns,
       empty: 'no backups found',

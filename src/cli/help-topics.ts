@@ -12,7 +12,7 @@ export const FIRST_STEPS = {
     ['Find problems in the cluster', 'doctor'],
     ['Export the cluster as YAML', 'proxmox export'],
     ['Undo the last change', 'proxmox undo'],
-    ['Find guests without a backup', 'proxmox backup coverage'],
+    ['Check your existing backups', 'proxmox backup audit'],
     ['Restore a VM or container', 'proxmox backup restore'],
   ],
   'AUTOMATE BACKUPS, UPDATES AND MONITORING': [

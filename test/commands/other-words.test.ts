@@ -246,7 +246,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm notes db hello': 'proxmox vm set NAME --description TEXT',
   'vm schedule db': 'proxmox job create GUEST',
   'vm port db 80': 'proxmox firewall allow GUEST PORT',
-  'backup missing': 'proxmox backup coverage',
+  'backup missing': 'proxmox backup audit',
   'backup keep 3': 'proxmox backup prune GUEST',
   'snapshot compare db a b': 'proxmox snapshot diff db a b',
   'user disable anna': 'proxmox user set USER --no-enabled',

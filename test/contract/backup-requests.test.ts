@@ -24,6 +24,8 @@ describe('requests about backups', () => {
         backups.defaults('pve1', 'nas'),
         backups.list('pve1', 'nas'),
         backups.list('pve1', 'nas', 101),
+        backups.listNames('pve1', 'nas'),
+        backups.listNames('pve1', 'nas', 101),
         backups.facts('pve1', 'nas', VOLUME),
         backups.change('pve1', 'nas', VOLUME, {notes: 'a\nb'}),
         backups.change('pve1', 'nas', VOLUME, {notes: ''}),

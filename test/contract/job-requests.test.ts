@@ -1,5 +1,6 @@
 import {jobParameters} from '../../src/domain/job/job.js'
 import {JobRepository} from '../../src/repositories/cluster/jobs.js'
+import {NotificationRepository} from '../../src/repositories/cluster/notifications.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const USUAL = {
@@ -19,6 +20,12 @@ const USUAL = {
   node: 'pve1',
 } as const
 
+describe('requests for the notifications of backup jobs', () =>
+  itSendsValidRequests(
+    requestsOf((connection) => [new NotificationRepository(connection).setup()]),
+    ['8.4', '9.2'],
+  ))
+
 describe('backup job requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
@@ -32,7 +39,6 @@ describe('backup job requests', () => {
         jobs.update('nightly', {enabled: true}, []),
         jobs.delete('nightly'),
         jobs.included('nightly'),
-        jobs.notBackedUp(),
         jobs.analyze('02:00', 1_795_000_000.5, 3),
       ]
     }),

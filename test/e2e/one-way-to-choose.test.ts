@@ -46,7 +46,7 @@ describe('selecting guests by name, by selector or with --all', () => {
   it('refuses names together with a selector in commands without --all', async () => {
     for (const words of [
       ['backup', 'list', 'db'],
-      ['backup', 'coverage', 'db'],
+      ['backup', 'audit', 'db'],
       ['vm', 'tag', 'list', 'db'],
     ])
       expect(await refused(...words, '-l', 'tag=dev'))

@@ -36,7 +36,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       }
 
       expect((await done('backup', 'show', 'git@oldest')).volume).to.equal(volume)
-      const [covered] = await done('backup', 'coverage', 'git')
+      const [covered] = (await done('backup', 'audit', 'git')).guests
       expect(covered.newest.volume).to.equal(volume)
       const prune = ['backup', 'prune', 'git', '--storage', storage, '--keep-last', '1']
       const [plan] = (await done(...prune, '--dry-run')).results

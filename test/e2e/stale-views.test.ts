@@ -208,7 +208,7 @@ describe('while the list of guests is out of date', () => {
       rows.flatMap(({storage, volume}) => (storage === 'fast' ? [volume] : []))
     const [backup] = volumes(await run('backup list'))
     expect(backup).to.match(/^fast:backup\/vzdump-qemu-/)
-    expect((await run('backup coverage web'))[0].newest).to.include({storage: 'fast'})
+    expect((await run('backup audit web')).guests[0].newest).to.include({storage: 'fast'})
     expect((await run('backup prune web --keep-last 1 --dry-run')).results).to.have.length(1)
     const listed: {storage: string; status: string}[] = await run('storage list')
     expect(listed.find(({storage}) => storage === 'fast')).to.include({status: 'available'})

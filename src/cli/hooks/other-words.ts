@@ -198,8 +198,8 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['autopilot log', ['logs']],
   ['autopilot login', ['dashboard']],
   ['autopilot run', ['backup run']],
-  ['backup age', ['coverage']],
-  ['backup missing', ['coverage']],
+  ['backup age', ['audit']],
+  ['backup missing', ['audit']],
   ['backup keep', ['prune']],
   ['backup retention', ['prune']],
   ['backup find', ['list']],
@@ -268,8 +268,8 @@ export const TOPIC_COMMANDS: ReadonlyMap<string, string> = new Map([
 
 /** Read-only commands. Only these are suggested together with the typed arguments. */
 export const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
+  'audit',
   'content',
-  'coverage',
   'diff',
   'explain',
   'files',

@@ -8,9 +8,8 @@ proxmox acl add --create-user --role --user: /access Realm.AllocateUser, /access
 proxmox acl add --role --user: /access Sys.Audit, /vms Permissions.Modify
 proxmox acl list: /access Sys.Audit
 proxmox acl remove --role --user: /vms Permissions.Modify
+proxmox backup audit --columns: / Sys.Audit, /access Sys.Audit, /mapping Mapping.Audit, /nodes Sys.Audit, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup config --jq: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
-proxmox backup coverage --columns --templates: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
-proxmox backup coverage: /vms VM.Audit
 proxmox backup delete --yes: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup files: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Backup
 proxmox backup list --columns: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup

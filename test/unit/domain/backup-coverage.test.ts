@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import type {Backup} from '../../../src/domain/backup/backup.js'
-import {coverageOf, diskControllers, excludedDisks, isUsable, nodeFolders} from '../../../src/domain/backup/coverage.js'
+import {diskControllers, excludedDisks, isUsable, nodeFolders} from '../../../src/domain/backup/coverage.js'
 import {guestVolumes} from '../../../src/simulator/backup/guest-volumes.js'
 
 const VM = {
@@ -65,22 +65,6 @@ describe('disks excluded from backups', () => {
 })
 
 describe('whether a guest is backed up', () => {
-  for (const [age, most, complete, expected] of [
-    [undefined, undefined, true, 'none'],
-    [undefined, 3600, true, 'none'],
-    [undefined, 3600, false, 'unknown'],
-    [3600, undefined, true, 'ok'],
-    [3600, 3600, true, 'ok'],
-    [3601, 3600, true, 'old'],
-    // A newer backup may be on a storage that could not be listed.
-    [3601, 3600, false, 'unknown'],
-    [10, 3600, false, 'ok'],
-  ] as const) {
-    it(`the coverage is ${expected}: ${age} of ${most} s, ${complete ? 'all' : 'not all'} storages listed`, () => {
-      expect(coverageOf(age, most, complete)).to.equal(expected)
-    })
-  }
-
   it('coverage counts only restorable backups', () => {
     const backup: Backup = {
       volume: 'pbs:backup/vm/100/2026-01-02T03:04:05Z',

@@ -120,10 +120,13 @@ export function findGuestsByName<G extends Pick<Guest, 'name' | 'vmid'>>(guests:
   return guests.filter(({name, vmid}) => vmid === id || name === word)
 }
 
-/** The shortest argument that identifies only this guest: its name, or its VMID if the name is missing, numeric or not unique. */
+/**
+ * The shortest argument that identifies only this guest: its name, or its VMID if the name is missing, numeric, not
+ * unique, or could be read as a flag or a list.
+ */
 export function guestArgumentFor(guest: Guest, guests: readonly Guest[]): string {
   const {name, vmid} = guest
   const leadsBack = (word: string): boolean => findGuestsByName(guests, word).length === 1
-  if (name !== undefined && !/^\d+$/.test(name) && leadsBack(name)) return name
+  if (name !== undefined && /^\w[\w.-]*$/.test(name) && !/^\d+$/.test(name) && leadsBack(name)) return name
   return leadsBack(String(vmid)) ? String(vmid) : `vmid=${vmid}`
 }

@@ -8,8 +8,10 @@ export function notificationFaults({guest}: GuestFacts, facts: AuditFacts): Faul
   const {notifications} = facts
   if (notifications === undefined) return []
   const silent = enabledJobs(guest, facts).filter((job) => !reportsFailures(job, guest.node, notifications))
+  // Before Proxmox VE 8.1, a job can only send its own mail.
+  const hasSystem = notifications.matchers.length > 0 || notifications.targets.size > 0
   return silent.map((job) => {
-    if (!usesLegacyMail(job)) {
+    if (job.notificationMode === 'notification-system' || (hasSystem && !usesLegacyMail(job))) {
       return warning('no-notification', 'a failed backup would send no notification', {
         advice:
           'Under Datacenter > Notifications, route errors to a target that reaches you. The default target needs an email address for root@pam.',

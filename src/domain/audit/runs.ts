@@ -1,5 +1,5 @@
 /** Question 2: was the guest backed up? Each job is judged by its own schedule, its last run and its storage. */
-import {topicOf, type Guest} from '../guest.js'
+import type {Guest} from '../guest.js'
 import {failedStorage, nextDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
 import type {TaskSummary} from '../task/task.js'
 import {formatDuration} from '../time/duration.js'
@@ -193,8 +193,13 @@ function hasStaleLock({lock, vmid}: Guest, {tasks}: NodeHistory): boolean {
   return !tasks.some(({id, state, type}) => state === 'running' && (type === 'vzdump' || id === String(vmid)))
 }
 
-function unlock({type}: Guest): Pick<Fault, 'fix'> {
-  return {fix: (guests) => [topicOf(type), 'unlock', ...guests]}
+/** The API cannot unlock a container. */
+function unlock({type}: Guest): Pick<Fault, 'advice' | 'fix'> {
+  if (type === 'lxc') return {advice: `Run "pct unlock VMID" on the container's node.`, fix: undefined}
+  return {
+    advice: `The fix needs a password login as root@pam. Otherwise, run "qm unlock VMID" on the VM's node.`,
+    fix: (guests) => ['vm', 'unlock', ...guests],
+  }
 }
 
 function startOf({startedAt}: TaskSummary): number {

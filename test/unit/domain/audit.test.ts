@@ -1,0 +1,289 @@
+import {expect} from 'chai'
+import {auditView} from '../../../src/cli/audit/text.js'
+import {AUDIT_CODES, type AuditCode} from '../../../src/domain/audit/codes.js'
+import {parseIgnoreRule} from '../../../src/domain/audit/ignore.js'
+import {auditReport, type AuditOptions, type GuestAudit} from '../../../src/domain/audit/report.js'
+import {markOf} from '../../../src/domain/backup/autopilot-mark.js'
+import {readBackupLog} from '../../../src/domain/backup/log.js'
+import {fail} from '../../../src/domain/failure.js'
+import {splitCommand} from '../../../src/domain/text/split-command.js'
+import {
+  auditFacts,
+  backup,
+  CONFIG,
+  hoursAgo,
+  logOf,
+  ROOT_BYTES,
+  task,
+  WEB,
+  type Scenario,
+} from '../../helpers/audit-facts.js'
+
+type Case = Scenario & {readonly options?: AuditOptions}
+
+const audit = ({options, ...scenario}: Case) => auditReport(auditFacts(scenario), options)
+const failure = (message: string) => fail('refused', message)._unsafeUnwrapErr()
+const jobErrors = {state: 'failed', exitStatus: 'job errors'} as const
+const failedRun = (vmid: number) =>
+  task(10, {...jobErrors, log: logOf(`ERROR: Backup of VM ${vmid} failed - I/O error`)})
+const created = task(2, {type: 'qmcreate', id: '100'})
+const usbDisk = {type: 'dir', totalBytes: ROOT_BYTES, options: {path: '/mnt/usb'}}
+const keys = {options: {'encryption-key': 'aa:bb:cc', 'master-pubkey': '1'}}
+const encrypted = (keyFingerprint: string) => ({encrypted: true, keyFingerprint})
+const container = (mp0: string): Case => ({guests: [{type: 'lxc'}], config: {rootfs: CONFIG.scsi0, mp0}})
+const noJob = {jobs: [], backups: []}
+
+/** Each case causes one finding, and gives the first guest this state. */
+const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
+  'no-job': [
+    ['an old guest', 'problem', noJob],
+    ['a new guest', 'warning', {...noJob, otherTasks: [created]}],
+    ['manual backups', 'warning', {jobs: []}],
+  ],
+  'job-disabled': [
+    ['the only job', 'problem', {jobs: [{enabled: false}]}],
+    [
+      'the job of an excluded guest',
+      'problem',
+      {guests: [{}, {}], jobs: [{exclude: [100]}, {id: 'own', vmids: [100], enabled: false}]},
+    ],
+  ],
+  'job-on-other-node': [['a migrated guest', 'problem', {jobs: [{node: 'pve2'}]}]],
+  'job-never-due': [['a past date', 'problem', {jobs: [{schedule: '2020-01-01'}]}]],
+  'job-storage-unusable': [
+    ['deleted', 'problem', {jobs: [{storage: 'gone'}]}],
+    ['disabled', 'problem', {nas: {enabled: false}}],
+    ['other content', 'problem', {nas: {content: ['iso']}}],
+    ['other nodes', 'problem', {nas: {nodes: ['pve2']}}],
+  ],
+  'job-empty': [['an empty pool', 'ok', {jobs: [{}, {id: 'lab', pool: 'lab'}]}]],
+  'job-lists-deleted-guest': [['one of two', 'ok', {jobs: [{vmids: [100, 999]}], runs: [failedRun(999)]}]],
+  'exclusion-inherited': [
+    [
+      'a reused VMID',
+      'warning',
+      {guests: [{}, {}], jobs: [{exclude: [100]}], otherTasks: [task(50, {type: 'qmdestroy', id: '100'})]},
+    ],
+  ],
+  'guest-locked': [['no task', 'warning', {guests: [{lock: 'backup'}]}]],
+  'backup-failed': [
+    ['last night', 'problem', {runs: [failedRun(100)], backups: [backup(34)]}],
+    ['a manual backup since', 'warning', {runs: [failedRun(100)], backups: [backup(1)]}],
+    ['no log and no backup', 'problem', {runs: [task(10, jobErrors)], backups: [backup(34)]}],
+  ],
+  'run-failed': [['the last hook', 'warning', {runs: [task(10, {state: 'failed', exitStatus: 'hook', log: logOf()})]}]],
+  'run-missed': [
+    ['last night', 'problem', {runs: [task(34)], backups: [backup(34)]}],
+    ['a manual backup since', 'warning', {runs: [task(34)], backups: [backup(1)]}],
+    ['no run at all', 'problem', {runs: [], backups: []}],
+  ],
+  'run-stuck': [
+    ['since last night', 'warning', {runs: [task(10, {state: 'running'})], backups: [backup(34)]}],
+    ['for two nights', 'problem', {runs: [task(34, {state: 'running'})], backups: [backup(58)]}],
+  ],
+  'backup-missing': [
+    ['deleted', 'problem', {backups: [backup(34)]}],
+    ['left out', 'problem', {backups: [backup(34)], runs: [task(10, {log: readBackupLog([])})]}],
+  ],
+  'backup-too-old': [['a limit of one hour', 'problem', {options: {maxAgeMs: 3_600_000}}]],
+  'first-backup-pending': [
+    ['a new guest', 'warning', {backups: [], otherTasks: [created]}],
+    ['added to the job', 'warning', {backups: [], runs: [task(10, {log: readBackupLog([])})]}],
+    ['a new job', 'warning', {backups: [backup(10, {storage: 'local'})], runs: []}],
+  ],
+  'no-disks': [
+    ['backup=0', 'problem', {config: {scsi0: `${CONFIG.scsi0},backup=0`}}],
+    ['none saved', 'problem', {backups: [backup(10, {saved: {}})]}],
+  ],
+  'disk-excluded': [
+    ['backup=0', 'warning', {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1,backup=0'}}],
+    ['the default of mount points', 'warning', container('tank:vm-100-disk-1,mp=/data')],
+  ],
+  'disk-not-in-backup': [
+    [
+      'a new disk',
+      'warning',
+      {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1'}, backups: [backup(10, {saved: CONFIG})]},
+    ],
+  ],
+  'host-data': [
+    ['a bind mount', 'warning', container('/tank/photos,mp=/data')],
+    ['a bind mount with backup=1', 'problem', container('/tank/photos,mp=/data,backup=1')],
+    ['a controller', 'warning', {controllers: ['hostpci0']}],
+  ],
+  'vmid-reused': [['an older backup', 'warning', {foreign: [backup(500)]}]],
+  'vmid-shared': [['a newer backup', 'warning', {foreign: [backup(1)]}]],
+  'backup-damaged': [
+    ['failed verification', 'problem', {backups: [backup(10, {verified: false})]}],
+    ['truncated', 'problem', {backups: [backup(10, {unreadable: failure('premature end')})]}],
+  ],
+  'older-backup-damaged': [['failed verification', 'warning', {backups: [backup(), backup(34, {verified: false})]}]],
+  'not-verified': [
+    ['never', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(200)]}],
+    ['no longer', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(800), backup(900, {verified: true})]}],
+  ],
+  'backup-shrank': [
+    ['to 40%', 'warning', {backups: [backup(10, {sizeBytes: 4e8}), backup(34)]}],
+    ['to 1%', 'problem', {backups: [backup(10, {sizeBytes: 1e7}), backup(34)]}],
+  ],
+  'no-checksum': [['uncompressed', 'warning', {backups: [backup(10, {volume: 'nas:backup/web.vma'})]}]],
+  'not-frozen': [['no agent', 'warning', {runs: [task(10, {log: logOf('INFO: agent configured but not running?')})]}]],
+  'same-node': [
+    ['a local disk', 'warning', {nas: {shared: false}}],
+    ['a share of the node', 'warning', {nas: {options: {server: 'pve1.lan'}}}],
+    ['a server in another guest', 'warning', {cluster: {servers: new Map([['nas', {...WEB, vmid: 200}]])}}],
+  ],
+  'not-mounted': [['the size of the system disk', 'warning', {nas: usbDisk}]],
+  'stored-in-itself': [['a backup server', 'problem', {cluster: {servers: new Map([['nas', WEB]])}}]],
+  'key-mismatch': [
+    ['no key', 'problem', {backups: [backup(10, encrypted('11:22'))]}],
+    ['a new key', 'problem', {nas: keys, backups: [backup(10, encrypted('11:22'))]}],
+    ['older backups', 'warning', {nas: keys, backups: [backup(), backup(34, encrypted('11:22'))]}],
+  ],
+  'key-only-on-nodes': [['no master key', 'warning', {nas: {options: {'encryption-key': 'aa:bb'}}}]],
+  'keeps-one-backup': [['keep-last=1', 'warning', {jobs: [{keep: {last: 1}}]}]],
+  'retention-conflict': [['one storage', 'warning', {jobs: [{}, {id: 'long', keep: {daily: 30}}]}]],
+  'storage-nearly-full': [
+    ['95%', 'warning', {nas: {usedBytes: 95e10}}],
+    ['no room for one more', 'warning', {nas: {totalBytes: 2.5e9, usedBytes: 2e9}}],
+  ],
+  'no-notification': [
+    ['no target', 'warning', {matcher: {targets: ['disabled']}}],
+    ['only successes', 'warning', {matcher: {severities: ['info']}}],
+    ['only other events', 'warning', {matcher: {fields: ['exact:type=fencing']}}],
+    ['a placeholder address', 'warning', {jobs: [{mailTo: ['mail@example.invalid']}]}],
+  ],
+  'node-offline': [['its node', 'unknown', {cluster: {nodes: new Map([['pve1', {isOnline: false}]])}}]],
+  'storage-offline': [
+    ['its storage', 'unknown', {backups: [], cluster: {unlisted: [{storage: 'nas', node: 'pve2', reason: 'offline'}]}}],
+  ],
+  'not-checked': [
+    ['the configuration', 'unknown', {failure: failure('no answer')}],
+    ['the tasks', 'unknown', {cluster: {nodes: new Map([['pve1', {isOnline: true}]])}}],
+    ['the log', 'unknown', {runs: [task(10, jobErrors)]}],
+    ['the archive', 'unknown', {backups: [backup(10, {unreadable: failure('no answer')})]}],
+    ['a hidden storage', 'unknown', {jobs: [{storage: 'hidden'}], cluster: {seesAllStorages: false}}],
+    ['a date in the future', 'unknown', {cluster: {backups: [backup(-48)]}}],
+  ],
+}
+
+const HEALTHY: Record<string, Case> = {
+  'a nightly job': {},
+  'a weekly job': {jobs: [{schedule: 'sun 02:00'}], runs: [task(154)], backups: [backup(154)]},
+  'a job that was due five minutes ago': {jobs: [{schedule: '11:55'}], runs: [task(24)], backups: [backup(24)]},
+  'a running backup': {guests: [{lock: 'backup'}], runs: [task(1, {state: 'running'})], backups: [backup(34)]},
+  'backups that always take long': {runs: [task(10, {state: 'running'}), task(34, {durationSeconds: 40_000})]},
+  'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
+  'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
+  'a template without a job': {...noJob, guests: [{template: true}]},
+  'a deliberate exclusion': {guests: [{}, {}], jobs: [{exclude: [101]}]},
+  'a hibernated VM': {guests: [{lock: 'suspended'}]},
+  'backups by the autopilot': {jobs: [], backups: [backup(10, {notes: markOf('20260110-020000-ab12', 'web')})]},
+  'a CD drive and an unused disk': {
+    config: {...CONFIG, ide2: 'local:iso/a.iso,media=cdrom', unused0: 'tank:vm-100-disk-1'},
+    backups: [backup(10, {saved: CONFIG})],
+  },
+  'a disk on another bus': {backups: [backup(10, {saved: {sata0: CONFIG.scsi0}})]},
+  'a disk on another storage': {backups: [backup(10, {saved: {scsi0: 'tank:vm-100-disk-0'}})]},
+  'one extra local backup': {
+    jobs: [{}, {id: 'quick', storage: 'local', keep: {last: 1}}],
+    backups: [backup(10, {storage: 'local'}), backup()],
+  },
+  'a protected backup of an earlier guest': {foreign: [backup(500, {protected: true})]},
+  'monthly verification': {nas: {type: 'pbs'}, backups: [backup(), backup(600), backup(700, {verified: true})]},
+  'hidden verification': {nas: {type: 'pbs'}, backups: [backup(10, {detailsHidden: true}), backup(900)]},
+  'a shortened fingerprint': {nas: keys, backups: [backup(10, encrypted('AA:BB'))]},
+  'a guarded mount point': {nas: {...usbDisk, options: {...usbDisk.options, is_mountpoint: 'yes'}}},
+  'an inverted matcher': {matcher: {isInverted: true, severities: ['info']}},
+  'mail from the job': {matcher: {targets: []}, jobs: [{mailTo: ['admin@homelab.test']}]},
+  'a job for hidden guests': {jobs: [{vmids: [100, 999]}], cluster: {seesAllGuests: false}},
+  'an empty job outside the selection': {jobs: [{}, {id: 'lab', pool: 'lab'}], options: {isSelection: true}},
+}
+
+describe('the rules of the backup audit', () => {
+  for (const code of AUDIT_CODES) {
+    for (const [title, state, scenario] of FAULTS[code]) {
+      it(`reports ${code}: ${title}`, () => {
+        const {findings, guests} = audit(scenario)
+        expect(findings.map((finding) => finding.code)).to.deep.equal([code])
+        expect(guests[0]?.state).to.equal(state)
+      })
+    }
+  }
+
+  for (const [title, scenario] of Object.entries(HEALTHY))
+    it(`accepts ${title}`, () => expect(audit(scenario).findings).to.deep.equal([]))
+
+  it('makes one finding of one cause', () => {
+    const {findings} = audit({...noJob, guests: ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({name}))})
+    expect(findings.map(({message}) => message)).to.deep.equal(['a, b, c, d and 2 more: not in any backup job'])
+    expect(findings[0]?.vmids).to.have.length(6)
+    expect(findings[0]?.fix).to.contain('job create --all --storage nas')
+  })
+
+  it('sorts problems before unknown parts and warnings', () => {
+    const {findings, guests} = audit({guests: [{lock: 'backup'}], failure: failure('no answer'), backups: []})
+    expect(findings.map(({code}) => code)).to.deep.equal(['backup-missing', 'not-checked', 'guest-locked'])
+    expect(guests[0]?.state).to.equal('problem')
+  })
+
+  it('does not judge coverage without the jobs', () => {
+    const {jobs: _jobs, ...facts} = auditFacts()
+    expect(auditReport(facts).guests[0]).to.deep.include({state: 'unknown', codes: ['not-checked']})
+  })
+
+  it('sends the user to the node to unlock a container', () => {
+    const {findings} = audit({guests: [{type: 'lxc', lock: 'backup'}], runs: [failedRun(100)], backups: []})
+    expect(findings[0]).to.not.have.property('fix')
+    expect(findings[0]?.advice).to.contain('pct unlock')
+  })
+
+  it('suggests no storage that would be lost with the node', () => {
+    expect(audit({...noJob, nas: {shared: false}}).findings[0]).to.not.have.property('fix')
+  })
+
+  for (const [rule, states] of Object.entries({
+    'no-job': ['ok', 'ok'],
+    'no-job:web': ['ok', 'problem'],
+    'no-job:101': ['problem', 'ok'],
+    'same-node': ['problem', 'problem'],
+  })) {
+    it(`ignores ${rule}`, () => {
+      const ignore = [parseIgnoreRule(rule)._unsafeUnwrap()]
+      const {guests, ignored} = audit({...noJob, guests: [{}, {name: 'db'}], options: {ignore}})
+      expect(guests.map(({state}) => state)).to.deep.equal(states)
+      expect(ignored).to.have.length(states.includes('ok') ? 1 : 0)
+    })
+  }
+
+  it('rejects an invalid ignore rule', () => {
+    expect(parseIgnoreRule('no-jobs')._unsafeUnwrapErr().hint).to.contain('no-job?')
+    for (const rule of ['', 'no-job:', 'no-job:a:b'])
+      expect(parseIgnoreRule(rule)._unsafeUnwrapErr().kind).to.equal('usage')
+  })
+
+  for (const name of ['--all', 'web,db', 'vmid=100', '$(reboot)', 'a\nb', '7', 'web']) {
+    it(`uses the VMID in a fix for a guest named ${JSON.stringify(name)}`, () => {
+      const {findings} = audit({guests: [{}, {name}], jobs: [{vmids: [100], nextRunAt: hoursAgo(-14)}]})
+      expect(findings[0]?.fix).to.equal('homelab proxmox job set nightly --add 101')
+    })
+  }
+
+  it('quotes text from the server in a fix', () => {
+    const volume = "nas:backup/a'; $(reboot) #.vma.zst"
+    const {findings} = audit({foreign: [backup(500, {volume})]})
+    expect(splitCommand(findings[0]!.fix!)).to.deep.equal(['homelab', 'proxmox', 'backup', 'protect', volume])
+  })
+
+  it('prints no control characters or forged lines from the server', () => {
+    const hostile = '\u001B[2J\r\n  homelab forged'
+    const report = audit({
+      guests: [{name: hostile}],
+      jobs: [{id: hostile, enabled: false}],
+      cluster: {skipped: [{check: hostile, reason: hostile}]},
+    })
+    const {footer} = auditView(report)
+    expect(footer).to.contain('forged')
+    expect(footer).to.not.match(/(?!\n)\p{Cc}|^\s*homelab forged/mu)
+  })
+})

@@ -2,7 +2,7 @@ import {textWidth} from './text-width.js'
 
 /** Lines whose layout has a meaning: shell lines, comments, diffs, YAML mappings and table rows. */
 const PREFORMATTED = /^ *(?:[$#+~]|- \{)|\S {2}/
-const HOMELAB_COMMAND = /^\(?homelab (?:auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top|-)/
+const OWN_COMMAND = /^\(?homelab (?:auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top|-)/
 /** Other programs that messages suggest. Their names also occur in prose, so they count only at the start of a clause. */
 const OTHER_COMMAND =
   /^\(?(?:apt|apt-get|cat|chmod|chown|curl|docker|echo|eval|export|git|ha-manager|ifreload|journalctl|ls|loginctl|mkdir|mount|mv|npm|openssl|pct|pve[a-z]+|qm|qmrestore|restic|rm|scp|source|ssh|ssh-[a-z-]+|sudo|systemctl|tar|virsh|vzdump|zfs|[A-Z_]+=\S*) (?!(?:is|was|has|does|did|cannot|could|failed)$)/
@@ -58,8 +58,7 @@ function unbreakableParts(line: string): string[] {
     } else {
       parts.push(word)
       const pair = `${word} ${words[index + 1] ?? ''}`
-      isInCommand =
-        HOMELAB_COMMAND.test(pair) || (BEFORE_COMMAND.test(words[index - 1] ?? '') && OTHER_COMMAND.test(pair))
+      isInCommand = OWN_COMMAND.test(pair) || (BEFORE_COMMAND.test(words[index - 1] ?? '') && OTHER_COMMAND.test(pair))
     }
 
     if (END_OF_CLAUSE.test(word)) isInCommand = false

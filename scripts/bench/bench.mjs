@@ -4,6 +4,7 @@
  *     npm run bench                      everything
  *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
+ *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- --check           exit 1 if a measurement is over its target
@@ -23,6 +24,7 @@ import {parseArgs} from 'node:util'
 import {parse, stringify} from 'yaml'
 
 import {benchAgainst} from './against.mjs'
+import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
 import {benchPlacement} from './placement.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchUpload} from './upload.mjs'
@@ -46,7 +48,7 @@ const runs = Number(options.runs)
 
 const GUESTS = 10_000
 const NODES = 50
-const TARGETS = {'10,000 guests': 2.5, 'as one file': 0.6, '--version': 3.2, 'vm list --json': 4.5}
+const TARGETS = {'10,000 guests': 2.5, 'as one file': 0.6, '--version': 3.2, 'vm list --json': 4.5, ...AUDIT_TARGETS}
 
 /** A minimal client, which gives the lower bound for the cost of listing guests. */
 const BARE = `
@@ -288,6 +290,12 @@ async function diffRequests() {
   )
 }
 
+async function auditCosts() {
+  const measured = await benchAudit({environment, homelab, root, scratch})
+  const rows = measured.map(([name, value]) => [name, Number(value.toFixed(2)), verdict(name, value)])
+  console.log(`\nAudit of 200 guests on 3 nodes, with 30 backups each\n\n${table(rows)}`)
+}
+
 async function benchClient() {
   spawnSync(process.execPath, [path.join(root, 'scripts/release/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
@@ -352,16 +360,17 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'diff', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'diff', 'audit', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
-  const defaults = options.against === undefined ? ['client', 'diff', 'backups'] : ['client']
+  const defaults = options.against === undefined ? ['client', 'diff', 'audit', 'backups'] : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
   if (chosen.includes('diff')) await diffRequests()
+  if (chosen.includes('audit')) await auditCosts()
   const scenarios = SCENARIO_NAMES.filter((name) => chosen.includes('backups') || chosen.includes(name))
   if (scenarios.length > 0) missed += await benchBackups(scenarios, scale)
   if (options.check && missed > 0) process.exitCode = 1

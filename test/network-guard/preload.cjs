@@ -67,7 +67,10 @@ function guardDns(api, reject) {
   for (const owner of [api, api.Resolver.prototype]) {
     for (const method of queryMethods) {
       wrap(owner, method, function (query, args) {
-        return testResolvers.has(this) ? query(...args) : refuseQuery(args)
+        if (testResolvers.has(this)) return query(...args)
+        // On a machine with a network, nodemailer asks DNS for localhost before it reads the hosts file.
+        if (args[0] === 'localhost') return reject(Object.assign(new Error('not in DNS'), {code: 'ENOTFOUND'}), args)
+        return refuseQuery(args)
       })
     }
   }

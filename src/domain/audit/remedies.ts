@@ -4,6 +4,8 @@ import type {StorageDefinition} from '../storage/definition.js'
 import {storageNamed, type AuditFacts} from './facts.js'
 import type {Fault} from './finding.js'
 
+/** The used share of a storage from which it counts as nearly full. */
+export const NEARLY_FULL = 0.9
 export const SUGGESTED_RETENTION = ['--keep-daily', '7', '--keep-weekly', '4']
 
 /** True if the storage is lost together with the node: a local disk, or a server that runs on the node. */
@@ -51,5 +53,12 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
 function isSafe(name: string, {node}: Guest, facts: AuditFacts): boolean {
   const usage = facts.usage.find((candidate) => candidate.storage === name && candidate.node === node)
   const isListed = !facts.unlisted.some(({storage}) => storage === name)
-  return usage?.available === true && usage.content.includes('backup') && isListed && !dependsOnNode(name, node, facts)
+  const isFull = (usage?.usedBytes ?? 0) > (usage?.totalBytes ?? 0) * NEARLY_FULL
+  return (
+    usage?.available === true &&
+    !isFull &&
+    usage.content.includes('backup') &&
+    isListed &&
+    !dependsOnNode(name, node, facts)
+  )
 }

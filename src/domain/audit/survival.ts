@@ -5,9 +5,8 @@ import type {Guest} from '../guest.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
-import {dependsOnNode, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
+import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
 
-const NEARLY_FULL = 0.9
 /** On ZFS, the size of the root file system changes slightly between two requests. */
 const SIZE_TOLERANCE = 0.0005
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i

@@ -1,3 +1,4 @@
+import {ok} from 'neverthrow'
 import {enabledJobs} from '../../domain/audit/coverage.js'
 import {
   timeOf,
@@ -50,10 +51,13 @@ export class GuestFactsReader {
     )
     if (answer.isErr()) return {...unread, failure: answer.error}
     const config = answer.value
+    const controllers = await this.requests.send(guest.node, async () =>
+      ok(await passedThroughControllers(pve, guest, config)),
+    )
     return {
       guest,
       config,
-      controllers: await passedThroughControllers(pve, guest, config),
+      controllers: controllers.unwrapOr([]),
       ...(await this.#sortByOwner(guest, config, backups)),
     }
   }

@@ -8,7 +8,7 @@ homelab auth login https://pve1.lan:8006 --user root@pam --create-token --use`
 await runDemo(async () => {
   await homelab('proxmox cluster status')
   await homelab('proxmox vm create web ubuntu-22.04 --node pve1 --start')
-  await homelab('proxmox lxc create cache debian-12 --node pve3 --start')
+  await homelab('proxmox lxc create cache debian-12 --storage local-lvm --jq .vmid')
   await homelab('proxmox snapshot create web before-upgrade')
 
   const backup = 'proxmox backup run web --storage nas --no-wait'
@@ -17,6 +17,6 @@ await runDemo(async () => {
   print('$ homelab proxmox task wait "$task"')
   await finished(start(`proxmox task wait ${task}`))
 
-  await homelab('proxmox vm show web --jq .status')
+  await homelab('proxmox backup audit git proxy', [10])
   show('Next steps', NEXT_STEPS)
-})
+}, 'demo-backups')

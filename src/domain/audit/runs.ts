@@ -1,6 +1,6 @@
 /** Question 2: was the guest backed up? Each job is judged by its own schedule, its last run and its storage. */
 import type {Guest} from '../guest.js'
-import {failedStorage, nextDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
+import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
 import type {TaskSummary} from '../task/task.js'
 import {formatDuration} from '../time/duration.js'
 import {zonedText} from '../time/zoned-run.js'
@@ -164,8 +164,13 @@ function lastStartOf({job, subject}: JobOfGuest, run: BackupTask, {nodes}: Audit
 }
 
 /** True if the job should have run again since the given time. */
-function isOverdue({history, job}: JobOfGuest, sinceMs: number, {nowMs}: AuditFacts): boolean {
-  return (nextDue(job, sinceMs, history.timeZone) ?? 0) + GRACE_MS <= nowMs
+function isOverdue({history: {timeZone}, job, run}: JobOfGuest, sinceMs: number, {nowMs}: AuditFacts): boolean {
+  const dueMs = nextDue(job, sinceMs, timeZone) ?? 0
+  if (nowMs < dueMs + GRACE_MS) return false
+  if (run === undefined || wasDue(job, run, timeZone)) return true
+  // The last run does not fit the schedule, which may have been set only after `dueMs`. So allow one whole interval.
+  const intervalMs = (nextDue(job, dueMs, timeZone) ?? dueMs) - dueMs
+  return sinceMs + intervalMs + GRACE_MS <= nowMs
 }
 
 function catchUp(job: AuditedJob): Pick<Fault, 'advice' | 'fix'> {

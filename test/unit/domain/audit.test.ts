@@ -75,6 +75,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'run-missed': [
     ['last night', 'problem', {runs: [task(34)], backups: [backup(34)]}],
     ['a manual backup since', 'warning', {runs: [task(34)], backups: [backup(1)]}],
+    ['after a change of schedule', 'problem', {jobs: [{schedule: '04:00'}], runs: [task(34)], backups: [backup(34)]}],
     ['no run at all', 'problem', {runs: [], backups: []}],
   ],
   'run-stuck': [
@@ -171,6 +172,7 @@ const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
   'a weekly job': {jobs: [{schedule: 'sun 02:00'}], runs: [task(154)], backups: [backup(154)]},
   'a job that was due five minutes ago': {jobs: [{schedule: '11:55'}], runs: [task(24)], backups: [backup(24)]},
+  'a schedule that was moved after the last run': {jobs: [{schedule: '04:00'}]},
   'a running backup': {guests: [{lock: 'backup'}], runs: [task(1, {state: 'running'})], backups: [backup(34)]},
   'backups that always take long': {runs: [task(10, {state: 'running'}), task(34, {durationSeconds: 40_000})]},
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},

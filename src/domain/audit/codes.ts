@@ -34,6 +34,7 @@ export const AUDIT_CODES = [
   'not-frozen',
   // Would it survive?
   'same-node',
+  'same-storage',
   'not-mounted',
   'stored-in-itself',
   'key-mismatch',

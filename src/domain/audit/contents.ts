@@ -75,7 +75,7 @@ function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {
 }
 
 /** The data disks that a backup with this configuration contains. */
-function savedDisks(type: GuestType, config: GuestConfig): DiskLine[] {
+export function savedDisks(type: GuestType, config: GuestConfig): DiskLine[] {
   const excluded = new Set(excludedDisks(type, config).map(({key}) => key))
   return disksIn(type, config).filter(({key, kind}) => ['disk', 'mount', 'rootfs'].includes(kind) && !excluded.has(key))
 }

@@ -2,6 +2,7 @@
 import type {Backup} from '../backup/backup.js'
 import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
 import type {Guest} from '../guest.js'
+import {savedDisks} from './contents.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
@@ -32,7 +33,7 @@ export function survivalFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const storages = storagesInUse(subject, facts)
   const unmounted = storages.flatMap((storage) => mountFault(storage, guest, facts) ?? [])
   return [
-    ...(unmounted.length > 0 ? unmounted : locationFaults(storages, guest, facts)),
+    ...(unmounted.length > 0 ? unmounted : locationFaults(storages, subject, facts)),
     ...storages.flatMap((storage) => keyFaults(storage, subject, facts)),
     ...jobs.flatMap(({storage}) => spaceFault(storage, subject, facts) ?? []),
     ...retentionFaults(jobs),
@@ -60,13 +61,30 @@ function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | und
   )
 }
 
-function locationFaults(storages: readonly string[], guest: Guest, facts: AuditFacts): Fault[] {
-  if (storages.length === 0 || !storages.every((storage) => dependsOnNode(storage, guest.node, facts))) return []
+function locationFaults(storages: readonly string[], subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const {guest} = subject
+  if (storages.length === 0) return []
+  if (!storages.every((storage) => dependsOnNode(storage, guest.node, facts)))
+    return sameStorageFaults(storages, subject, facts)
   const names = storages.join(' and ')
   const remedy = scheduleBackups(guest, facts)
   if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid))
     return [problem('stored-in-itself', `runs the server of ${names}, which holds its only backups`, remedy)]
   return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
+}
+
+/** Two shares of one NAS are lost together, so storages are compared by their server if they have one. */
+function sameStorageFaults(storages: readonly string[], {config = {}, guest}: GuestFacts, facts: AuditFacts): Fault[] {
+  const serverOf = (name: string) => {
+    const {options = {}} = storageNamed(facts, name) ?? {}
+    return options['server'] ?? options['portal'] ?? name
+  }
+  const holdsAllBackups = (name: string) => storages.every((storage) => serverOf(storage) === serverOf(name))
+  if (!savedDisks(guest.type, config).some(({storage}) => storage !== undefined && holdsAllBackups(storage))) return []
+  const reason = `backed up only to ${storages.join(' and ')}, whose server also holds the original disks`
+  const advice =
+    'Add a job that writes to another machine. If the server already copies its backups elsewhere, ignore this finding.'
+  return [warning('same-storage', reason, {advice})]
 }
 
 function keyFaults(name: string, subject: GuestFacts, facts: AuditFacts): Fault[] {

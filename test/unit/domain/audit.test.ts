@@ -33,6 +33,16 @@ const encrypted = (keyFingerprint: string) => ({encrypted: true, keyFingerprint}
 const container = (mp0: string): Case => ({guests: [{type: 'lxc'}], config: {rootfs: CONFIG.scsi0, mp0}})
 const noJob = {jobs: [], backups: []}
 
+/** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
+function diskOnShareOf(server: string): Case {
+  const share = {type: 'nfs', enabled: true, shared: true}
+  const storages = [
+    {...share, storage: 'nas', content: ['backup'], options: {server: '192.0.2.20'}},
+    {...share, storage: 'disks', content: ['images'], options: {server}},
+  ]
+  return {config: {scsi0: 'disks:100/vm-100-disk-0.qcow2'}, cluster: {storages}}
+}
+
 /** Each case causes one finding, and gives the first guest this state. */
 const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'no-job': [
@@ -134,6 +144,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['a share of the node', 'warning', {nas: {options: {server: 'pve1.lan'}}}],
     ['a server in another guest', 'warning', {cluster: {servers: new Map([['nas', {...WEB, vmid: 200}]])}}],
   ],
+  'same-storage': [
+    ['disks and backups on one share', 'warning', {config: {scsi0: 'nas:100/vm-100-disk-0.qcow2'}}],
+    ['two shares of one server', 'warning', diskOnShareOf('192.0.2.20')],
+  ],
   'not-mounted': [['the size of the system disk', 'warning', {nas: usbDisk}]],
   'stored-in-itself': [['a backup server', 'problem', {cluster: {servers: new Map([['nas', WEB]])}}]],
   'key-mismatch': [
@@ -175,6 +189,8 @@ const HEALTHY: Record<string, Case> = {
   'a schedule that was moved after the last run': {jobs: [{schedule: '04:00'}]},
   'a running backup': {guests: [{lock: 'backup'}], runs: [task(1, {state: 'running'})], backups: [backup(34)]},
   'backups that always take long': {runs: [task(10, {state: 'running'}), task(34, {durationSeconds: 40_000})]},
+  'a disk on another NAS': diskOnShareOf('192.0.2.21'),
+  'an ISO image on the backup storage': {config: {...CONFIG, ide2: 'nas:iso/a.iso,media=cdrom'}},
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
   'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
   'a template without a job': {...noJob, guests: [{template: true}]},

@@ -143,7 +143,7 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
   }
 
   // Retention ignores which job made a backup.
-  return jobs.filter(prunes).flatMap((job) => {
+  const conflicts = jobs.filter(prunes).flatMap((job) => {
     const {id, keep = {}, storage} = job
     const keepsMore = (other: AuditedJob) =>
       !prunes(other) || KEEP_RULES.some((rule) => (other.keep?.[rule] ?? 0) > (keep[rule] ?? 0))
@@ -152,4 +152,6 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
     const reason = `job ${id} also prunes the backups of job ${victim.id} on ${storage}, by its own rule ${formatRetention(keep)}`
     return warning('retention-conflict', reason, {advice: 'Give both jobs the same retention, or separate storages.'})
   })
+  // Jobs that prune each other's backups are one cause.
+  return conflicts.slice(0, 1)
 }

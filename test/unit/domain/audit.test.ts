@@ -157,7 +157,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'key-only-on-nodes': [['no master key', 'warning', {nas: {options: {'encryption-key': 'aa:bb'}}}]],
   'keeps-one-backup': [['keep-last=1', 'warning', {jobs: [{keep: {last: 1}}]}]],
-  'retention-conflict': [['one storage', 'warning', {jobs: [{}, {id: 'long', keep: {daily: 30}}]}]],
+  'retention-conflict': [
+    ['one storage', 'warning', {jobs: [{}, {id: 'long', keep: {daily: 30}}]}],
+    ['both prune each other', 'warning', {jobs: [{}, {id: 'weekly', keep: {weekly: 4}}]}],
+  ],
   'storage-nearly-full': [
     ['95%', 'warning', {nas: {usedBytes: 95e10}}],
     ['no room for one more', 'warning', {nas: {totalBytes: 2.5e9, usedBytes: 2e9}}],

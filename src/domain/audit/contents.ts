@@ -17,16 +17,23 @@ function excludedFaults({guest: {type}}: GuestFacts, config: GuestConfig): Fault
     .filter(({reason}) => reason !== 'bind mount')
     .map(({key}) => key)
   if (keys.length === 0) return []
-  const settings = keys.map((key) => `${key}=${withBackup(String(config[key]))}`)
-  const remedy = {
-    advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
-    fix: (guests: readonly string[]) => [topicOf(type), 'set', ...guests, ...settings],
-  }
+  const remedy = includeDisks(type, config, keys)
   if (savedDisks(type, config).length === 0)
     return [
       problem('no-disks', `backups contain no disk, because the backup option is off for ${keys.join(', ')}`, remedy),
     ]
   return [warning('disk-excluded', `backups leave out ${keys.join(', ')}, whose backup option is off`, remedy)]
+}
+
+function includeDisks(type: GuestType, config: GuestConfig, keys: readonly string[]): Pick<Fault, 'advice' | 'fix'> {
+  // Only root may change a physical disk, and its image could fill the backup storage.
+  const virtual = keys.filter((key) => !readDisk(type, key, String(config[key])).volume.startsWith('/dev/'))
+  if (virtual.length === 0) return {advice: 'Back up the files on physical disks from inside the VM.'}
+  const settings = virtual.map((key) => `${key}=${withBackup(String(config[key]))}`)
+  return {
+    advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
+    fix: (guests) => [topicOf(type), 'set', ...guests, ...settings],
+  }
 }
 
 function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {

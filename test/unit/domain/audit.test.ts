@@ -259,6 +259,12 @@ describe('the rules of the backup audit', () => {
     expect(findings[0]?.advice).to.contain('pct unlock')
   })
 
+  it('does not suggest adding a physical disk to the backup', () => {
+    const {findings} = audit({config: {...CONFIG, scsi1: '/dev/disk/by-id/ata-WD80,backup=0,size=8T'}})
+    expect(findings.map(({code}) => code)).to.deep.equal(['disk-excluded'])
+    expect(findings[0]).to.not.have.property('fix')
+  })
+
   it('suggests no storage that would be lost with the node', () => {
     expect(audit({...noJob, nas: {shared: false}}).findings[0]).to.not.have.property('fix')
   })

@@ -197,7 +197,7 @@ describe('backup audit', () => {
         await cluster.simulator.powerOn('pve3')
       },
     },
-    'a job that has never run': {code: 'run-missed', fix: 'backup run db ci dns', pastRuns: 0},
+    'a job that has never run': {code: 'backup-missing', fix: 'backup run db ci dns', pastRuns: 0},
     'a hanging task': {
       code: 'run-stuck',
       fix: 'task stop',

@@ -139,11 +139,11 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
     // Proxmox VE does not record when a job was created, so only a recent backup elsewhere makes this harmless.
     const elsewhere = newestGood(subject)
     if (backupMs === 0 && elsewhere !== undefined && !isOverdue(context, timeOf(elsewhere), facts)) return pending
+    const remedy = {advice: 'If the job is not new, check that the node is on at the scheduled time.', fix}
+    if (backupMs === 0)
+      return problem('backup-missing', `job ${job.id} has made no backup on ${job.storage} yet`, remedy)
     const reason = `no run of job ${job.id} is on record, and ${job.storage} has no current backup`
-    return problem('run-missed', reason, {
-      advice: 'If the job is not new, check that the node is on at the scheduled time.',
-      fix,
-    })
+    return problem('run-missed', reason, remedy)
   }
 
   // The guest joined the job after its last run. This also recognizes a clone, which has no creation time.

@@ -86,13 +86,14 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['last night', 'problem', {runs: [task(34)], backups: [backup(34)]}],
     ['a manual backup since', 'warning', {runs: [task(34)], backups: [backup(1)]}],
     ['after a change of schedule', 'problem', {jobs: [{schedule: '04:00'}], runs: [task(34)], backups: [backup(34)]}],
-    ['no run at all', 'problem', {runs: [], backups: []}],
+    ['no run on record', 'problem', {runs: [], backups: [backup(34)]}],
   ],
   'run-stuck': [
     ['since last night', 'warning', {runs: [task(10, {state: 'running'})], backups: [backup(34)]}],
     ['for two nights', 'problem', {runs: [task(34, {state: 'running'})], backups: [backup(58)]}],
   ],
   'backup-missing': [
+    ['a job that has never run', 'problem', {runs: [], backups: []}],
     ['deleted', 'problem', {backups: [backup(34)]}],
     ['left out', 'problem', {backups: [backup(34)], runs: [task(10, {log: readBackupLog([])})]}],
   ],

@@ -78,7 +78,7 @@ for (const pveVersion of RELEASES) {
       expect(onlyGets()).to.equal(true)
       expect((await backup('run', 'git', '--notes', '{{nonsense}}')).exitCode).to.equal(2)
       expect((await backup('run', 'nobody')).exitCode).to.equal(5)
-      expect((await backup('run', '-l', 'tag=nothing', '--storage', 'nas')).stderr).to.contain(
+      expect((await backup('run', '-l', 'tag=nothing', '--storage', 'nas')).stdout).to.contain(
         'no guest matches tag=nothing',
       )
     })

@@ -88,7 +88,7 @@ for (const pveVersion of RELEASES) {
       it('--no-wait only sends the wake-on-LAN packet', async () => {
         await cluster.simulator.powerOff('pve3')
         const woken = await cluster.run(['proxmox', 'node', 'wake', 'pve3', '--no-wait'])
-        expect([woken.exitCode, woken.stdout]).to.deep.equal([0, 'request sent to pve3\n'])
+        expect([woken.exitCode, woken.stderr]).to.deep.equal([0, 'request sent to pve3\n'])
         expect(requested()).to.deep.equal(['POST /nodes/pve3/wakeonlan'])
       })
 

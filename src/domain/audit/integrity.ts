@@ -84,9 +84,17 @@ function verificationFault(storage: string, backups: readonly Backup[], facts: A
   const waiting = lastVerified === -1 ? backups.at(-1) : backups[lastVerified - 1]
   if (waiting === undefined) return undefined
   const hasVerified = facts.backups.some((backup) => backup.storage === storage && backup.verified !== undefined)
-  if (facts.nowMs - timeOf(waiting) <= (hasVerified ? NEXT_VERIFICATION_MS : FIRST_VERIFICATION_MS)) return undefined
+  const waitedMs = facts.nowMs - timeOf(waiting)
+  // With a short retention, no backup gets old. The task history then shows how long backups have been made.
+  const isNever = waitedMs > FIRST_VERIFICATION_MS || (waitedMs > DAY_MS && hasOldRuns(facts))
+  if (hasVerified ? waitedMs <= NEXT_VERIFICATION_MS : !isNever) return undefined
   const reason = `${storage} does not verify its backups, so damage would go unnoticed`
   return warning('not-verified', reason, {advice: 'Add a verify job to the datastore in Proxmox Backup Server.'})
+}
+
+function hasOldRuns({nodes, nowMs}: AuditFacts): boolean {
+  const tasks = [...nodes.values()].flatMap(({history}) => history?.tasks ?? [])
+  return tasks.some(({startedAt, type}) => type === 'vzdump' && nowMs - Date.parse(startedAt) > NEXT_VERIFICATION_MS)
 }
 
 function sizeFault({format, sizeBytes, storage}: Backup, older: readonly Backup[]): Fault | undefined {

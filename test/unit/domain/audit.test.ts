@@ -132,6 +132,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'older-backup-damaged': [['failed verification', 'warning', {backups: [backup(), backup(34, {verified: false})]}]],
   'not-verified': [
     ['never', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(200)]}],
+    ['never, with a short retention', 'warning', {nas: {type: 'pbs'}, otherTasks: [task(900)]}],
     ['no longer', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(800), backup(900, {verified: true})]}],
   ],
   'backup-shrank': [

@@ -83,7 +83,9 @@ describe('doctor', () => {
     }
 
     await run(['proxmox', 'backup', 'run', '--all', '--storage', 'nas'])
-    expect(await examine([], ROOT)).to.deep.include({exitCode: 0, findings: []})
+    const after = await examine([], ROOT)
+    // Two guests have their disks on the only NAS, which no command can fix.
+    expect([after.exitCode, after.findings.map(({code}) => code)]).to.deep.equal([0, ['same-storage']])
   })
   it('checks the other nodes while one does not answer', async () => {
     await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})

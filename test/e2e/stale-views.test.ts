@@ -236,7 +236,7 @@ describe('while the list of guests is out of date', () => {
     cluster.simulator.sendUpdates()
     await run('vm start a')
     await run('vm rename b c')
-    await run('vm delete -l tag=batch,name=b --yes')
+    await run('vm delete -l tag=batch,name=b --yes --if-exists')
     expect(await run('vm show c')).to.include({name: 'c'})
     const stopped = await run('vm stop -l tag=batch,status=running --yes')
     expect(stopped.results.map(({target}: {target: string}) => target)).to.deep.equal(['a'])

@@ -86,7 +86,7 @@ describe('consoles on a real terminal', () => {
     session!.type(LEAVE)
     await endsWith(0)
     const again = open('proxmox ct console dns --escape ^A')
-    await again.sees('Disconnect with Ctrl-A. Press Enter if the screen stays empty\n\r')
+    await again.sees('Disconnect with Ctrl-A. Press Enter if the screen\n\r  stays empty\n\r')
     again.type(`${LEAVE}x\r`)
     await again.sees('command not found\r\n')
     again.type('whoami\r')

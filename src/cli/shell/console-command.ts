@@ -11,6 +11,7 @@ import type {WaitingConsole} from '../../repositories/guest/console.js'
 import {ConsoleService, type ConsoleEnd, type ConsoleStreams} from '../../services/shell/console.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import type {RawStreams} from '../process/runtime.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 
 const DEFAULT_LINGER_MS = 2000
 
@@ -116,10 +117,14 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
         this.progress.stop()
         const restore = piped ? undefined : streams.raw()
         const leave = escape === undefined ? '' : `. Disconnect with ${nameOfEscapeKey(escape)}`
-        this.note(`connected to ${what}${leave}${this.advice === undefined ? '' : `. ${this.advice}`}`)
+        const text = `connected to ${what}${leave}${this.advice === undefined ? '' : `. ${this.advice}`}`
+        for (const line of wrapProse(text, terminalWidth(this.runtime.stderr)).split('\n')) {
+          this.note(line)
+          // In raw mode, the cursor must be moved to the first column.
+          if (restore !== undefined && !this.globals.quiet) this.runtime.stderr.write('\r')
+        }
+
         if (restore === undefined) return () => {}
-        // In raw mode, the cursor must be moved to the first column.
-        if (!this.globals.quiet) this.runtime.stderr.write('\r')
         return () => {
           restore()
           // Start the next message on a new line.

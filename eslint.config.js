@@ -94,6 +94,7 @@ const TOPICS = [
     'backup',
     'snapshot',
     'job',
+    'restore-test',
     'audit',
   ],
   ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],

@@ -1,0 +1,40 @@
+import type {Backup} from '../backup/backup.js'
+import type {GuestRef} from '../guest.js'
+
+/**
+ * - `booted`: the agent answered, a command ran, or a login prompt appeared. Only this counts as tested.
+ * - `unconfirmed`: the guest was restored and started, but nothing proves that it booted.
+ * - `failed`: the restore, the start or a check failed.
+ * - `skipped`: the test could not run.
+ */
+export type TestResult = 'booted' | 'failed' | 'skipped' | 'unconfirmed'
+
+/** The test of one backup. VMID and name are those of the original guest. All text may come from a hostile guest. */
+export interface BackupTest extends GuestRef {
+  readonly result: TestResult
+  /** The evidence for `booted`, and the reason for the other results. */
+  readonly reason: string
+  /** What to do next, such as the command that tests the next older backup. */
+  readonly hint?: string
+  /** ISO 8601 UTC. */
+  readonly testedAt: string
+  /** Absent if the guest has no backup. */
+  readonly backup?: Pick<Backup, 'sizeBytes' | 'time' | 'volume'>
+  /** The node of the test guest. */
+  readonly node?: string
+  /** `live`: the test ended before the whole backup was read. Absent if nothing was restored. */
+  readonly restore?: 'full' | 'live'
+  readonly restoreSeconds?: number
+  readonly bootSeconds?: number
+  /** Disks and mounts that the backup does not contain. */
+  readonly leftOut: readonly string[]
+  /** Devices and settings that were removed to isolate the test guest. */
+  readonly removed: readonly string[]
+  readonly warnings: readonly string[]
+  /** The last lines of the console. */
+  readonly consoleText?: string
+  /** The VM's screen as a PNG file. JSON output omits it. */
+  readonly screenshot?: Uint8Array
+  /** The VMID of the test guest, if it was kept. */
+  readonly keptAs?: number
+}

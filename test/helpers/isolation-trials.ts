@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import {connections, isPassthrough} from '../../src/autopilot/hypervisors/proxmox/isolation.js'
+import {connections, isPassthrough} from '../../src/domain/restore-test/isolation.js'
 import {planRestore} from '../../src/domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../src/domain/backup/saved-config.js'
 import type {GuestType} from '../../src/domain/guest.js'

@@ -5,8 +5,9 @@ import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {TaskListService} from '../../services/task/list.js'
-import {isOnline} from '../hypervisors/proxmox/isolation.js'
-import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest.js'
+import {isOnline} from '../../domain/restore-test/isolation.js'
+import {RESTORE_TASKS, testRunOf} from '../../domain/restore-test/test-guest.js'
+import {type KnownGuest} from '../settings/known-guest.js'
 
 const MAX_TASKS = 1000
 

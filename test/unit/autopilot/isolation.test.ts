@@ -5,7 +5,7 @@ import path from 'node:path'
 import fc from 'fast-check'
 import {spawnSync} from 'node:child_process'
 import {NO_SYSTEMD, systemCheck} from '../../../src/autopilot/checks/systemd.js'
-import {testGuestName} from '../../../src/autopilot/settings/known-guest.js'
+import {testGuestName} from '../../../src/domain/restore-test/test-guest.js'
 import {chooseForTest, type TestCandidate} from '../../../src/autopilot/settings/test-choice.js'
 import {dangers, guests, isolationTrial} from '../../helpers/isolation-trials.js'
 

@@ -8,7 +8,7 @@ import {guestAccess} from '../../programs/guest-programs.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
 import {stage, unstage} from './staging.js'
-import {TestGuests} from './test-guests.js'
+import {TestGuests} from '../../../services/restore-test/test-guests.js'
 
 /** Runs restore tests in the cluster, with VMIDs from the configured range. */
 export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sandbox {

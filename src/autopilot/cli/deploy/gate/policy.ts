@@ -5,7 +5,7 @@ import {
   type NodeScope,
 } from '../../../../domain/shell/node-commands.js'
 import {TEST_POOL} from '../../../hypervisors/proxmox/deployed.js'
-import {TEST_TAG} from '../../../settings/known-guest.js'
+import {TEST_TAG} from '../../../../domain/restore-test/test-guest.js'
 import {deployAllows, type AutopilotSettings} from '../../../settings/settings.js'
 import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'

@@ -1,9 +1,9 @@
 import type {Result} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
-import type {Guest} from '../../../domain/guest.js'
-import {ConsoleService} from '../../../services/shell/console.js'
-import {Service} from '../../../services/service.js'
-import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../boot-watch.js'
+import type {Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
+import {ConsoleService} from '../shell/console.js'
+import {Service} from '../service.js'
+import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../../domain/restore-test/boot-watch.js'
 
 /** Watches the boot of VMs that have no guest agent, and so cannot be checked from inside. */
 export class AgentlessVms extends Service {

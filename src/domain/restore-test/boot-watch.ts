@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../domain/failure.js'
-import type {Clock} from '../../domain/time/clock.js'
-import {until} from '../../domain/time/until.js'
+import {fail, type Failure} from '../failure.js'
+import type {Clock} from '../time/clock.js'
+import {until} from '../time/until.js'
 
 /** How long to watch a booting VM whose console shows no login prompt. */
 export const WATCH_MINUTES = 3

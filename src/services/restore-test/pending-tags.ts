@@ -1,9 +1,9 @@
 import {ok, safeTry} from 'neverthrow'
-import {guestLabel, parseTags, type Guest} from '../../../domain/guest.js'
-import {ConfigRepository} from '../../../repositories/guest/config.js'
-import {GuestRepository} from '../../../repositories/guest/guests.js'
-import type {Pve} from '../../../repositories/pve.js'
-import type {Async} from '../../catalog/payload.js'
+import {guestLabel, parseTags, type Guest} from '../../domain/guest.js'
+import {ConfigRepository} from '../../repositories/guest/config.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
+import type {Async} from '../../autopilot/catalog/payload.js'
 
 const PREFIX = 'pending tags: '
 

@@ -1,7 +1,7 @@
-import {asSavedValues} from '../../../domain/backup/root-settings.js'
-import {readDisk} from '../../../domain/device/disks.js'
-import type {GuestType} from '../../../domain/guest.js'
-import {parsePropertyString} from '../../../domain/text/property-string.js'
+import {asSavedValues} from '../backup/root-settings.js'
+import {readDisk} from '../device/disks.js'
+import type {GuestType} from '../guest.js'
+import {parsePropertyString} from '../text/property-string.js'
 
 type Config = Readonly<Record<string, unknown>>
 

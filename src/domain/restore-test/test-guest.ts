@@ -1,0 +1,27 @@
+/** The tag on every temporary guest that a restore test creates. A second tag holds the ID of the test run. */
+export const TEST_TAG = 'homelab-test'
+const RUN_TAG = 'run-'
+const TEST_PREFIX = 'test-'
+
+/** The Proxmox task types for restoring a VM and a container. */
+export const RESTORE_TASKS = {qemu: 'qmrestore', lxc: 'vzrestore'} as const
+
+/**
+ * Returns a valid name for the temporary guest of a restore test. Service names may contain characters that guest names
+ * do not allow.
+ */
+export function testGuestName(service: string): string {
+  return `${TEST_PREFIX}${service.replaceAll(/[^A-Za-z\d]+/g, '-')}`.slice(0, 63).replace(/-+$/, '')
+}
+
+export function testGuestTags(run: string): string[] {
+  return [TEST_TAG, RUN_TAG + run]
+}
+
+/**
+ * Reads the ID of a restore test run from the tags of a guest. The tags do not prove that the autopilot created the
+ * guest, because other Proxmox users can set them too.
+ */
+export function testRunOf(tags: readonly string[]): string | undefined {
+  return tags.includes(TEST_TAG) ? tags.find((tag) => tag.startsWith(RUN_TAG))?.slice(RUN_TAG.length) : undefined
+}

@@ -11,7 +11,7 @@ import {maxBackupAge} from '../catalog/schedule.js'
 import {knownBackups} from '../jobs/backups.js'
 import {primaryTargets} from '../settings/target.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../nodes/service.js'
-import {bootId} from '../state/holder.js'
+import {bootId} from '../../config/process-identity.js'
 import {updatesText} from '../updates/found.js'
 
 /** Time limit for migrating all guests off a node or back to it, which may involve copying disks. */

@@ -29,55 +29,100 @@ export const failed = (message: string, exitCode = 1): CommandResult => ({exitCo
 type Token = {readonly word: string} | {readonly operator: string}
 
 /** An operator, or a word that consists of quoted, escaped and plain pieces. */
-const TOKEN = /[ \t]*(?:(&&|\|\||>>|[;|<>\n])|((?:'[^']*'|"[^"\\`]*"|\\.|[^\s'"\\;&|<>()`*?{}])+))/sy
-const PIECE = /'([^']*)'|"([^"]*)"|\\(.)|([^'"\\]+)/gs
+const TOKEN =
+  /[ \t]*(?:(2>&1|&&|\|\||>>|[;|<>\n])|((?:"\$\([^()]*\)"|\$\?|'[^']*'|"[^"\\`]*"|\\.|[^\s'"\\;&|<>()`*?{}])+))/sy
+const PIECE = /"\$\(([^()]*)\)"|'([^']*)'|"([^"]*)"|\\(.)|([^'"\\]+)/gs
 const KEYWORD = /^(?:if|for|while|until|case)$/
 
-/**
- * Runs a script of simple commands with quotes, positional parameters, `;`, `&&`, `||`, pipes, and redirections of stdin and stdout.
- * @param args `$0`, `$1` and so on
- * @throws NotSimulated for any other syntax
- */
+/** The state of a running shell. */
+export interface Shell {
+  readonly machine: Machine
+  /** `$0`, `$1` and so on. */
+  readonly args: readonly string[]
+  /** Values by name, including `?`. */
+  readonly variables: Map<string, string>
+}
+
+/** Runs a script in a new shell: see `runInShell`. */
 export function runScript(machine: Machine, script: string, args: readonly string[], input: Input): CommandResult {
+  return runInShell({machine, args, variables: new Map()}, script, input)
+}
+
+/**
+ * Runs a script of simple commands with quotes, parameters, `"$(…)"`, `;`, `&&`, `||`, pipes, `2>&1`, and redirections of stdin
+ * and stdout.
+ * @throws NotSimulated for any other syntax, and for variables that the shell has not set
+ */
+export function runInShell(shell: Shell, script: string, input: Input): CommandResult {
   let result = success()
   let [stdout, stderr] = ['', '']
-  for (const {after, tokens} of split(tokenize(script, args, machine.name), ['&&', '||', ';', '\n'])) {
+  for (const {after, tokens} of split(tokenize(script, shell), ['&&', '||', ';', '\n'])) {
     const isSkipped = after === '&&' ? result.exitCode !== 0 : after === '||' && result.exitCode === 0
     if (isSkipped || tokens.length === 0) continue
     const [first, second] = tokens.map((token) => ('word' in token ? token.word : ''))
-    if (first === 'exit') return {exitCode: Number(second ?? result.exitCode) & 0xff, stdout, stderr}
+    if (first === 'exit') {
+      const exitCode = second === undefined ? result.exitCode : Number(expandWord(shell, second)[0]) & 0xff
+      return {exitCode, stdout, stderr}
+    }
+
     let stdin = input
     for (const command of split(tokens, ['|'])) {
-      result = runRedirected(machine, command.tokens, stdin)
+      result = runRedirected(shell, command.tokens, stdin)
       const piped = result.stdout
       stdin = () => piped
       stderr += result.stderr
     }
 
     stdout += result.stdout
+    shell.variables.set('?', String(result.exitCode))
   }
 
   return {exitCode: result.exitCode, stdout, stderr}
 }
 
-function runRedirected(machine: Machine, tokens: readonly Token[], input: Input): CommandResult {
+function runRedirected(shell: Shell, tokens: readonly Token[], input: Input): CommandResult {
+  const {machine} = shell
   const words: string[] = []
   const files = new Map<string, string>()
   for (const {after, tokens: part} of split(tokens, ['<', '>', '>>'])) {
-    const texts = part.flatMap((token) => ('word' in token ? token.word : []))
+    const texts = part.flatMap((token) => ('word' in token ? expandWord(shell, token.word) : []))
     if (after !== undefined) files.set(after, texts.shift() ?? '')
     words.push(...texts)
   }
 
   const source = files.get('<')
-  const content = source === undefined ? undefined : machine.readFile(source)
+  const read = (path: string): string | undefined => (path === '/dev/null' ? '' : machine.readFile(path))
+  const content = source === undefined ? undefined : read(source)
   if (source !== undefined && content === undefined) return failed(`sh: 1: cannot open ${source}: No such file`, 2)
-  const result = machine.run(words, content === undefined ? input : () => content)
+  let result = runCommand(shell, words, content === undefined ? input : () => content)
+  if (tokens.some((token) => 'operator' in token && token.operator === '2>&1'))
+    result = {...result, stdout: result.stdout + result.stderr, stderr: ''}
   const target = files.get('>') ?? files.get('>>')
   if (target === undefined) return result
   const before = files.has('>>') ? (machine.readFile(target) ?? '') : ''
   if (target !== '/dev/null') machine.writeFile(target, before + result.stdout)
   return {...result, stdout: ''}
+}
+
+/** Runs an assignment, a command of the shell itself, or a program. */
+function runCommand(shell: Shell, words: readonly string[], input: Input): CommandResult {
+  const [command = '', ...args] = words
+  const [, name, value = ''] = /^([a-z_]\w*)=(.*)$/is.exec(command) ?? []
+  if (name !== undefined && args.length === 0) {
+    shell.variables.set(name, value)
+    return success()
+  }
+
+  if (command === 'eval') return runInShell(shell, args.join(' '), input)
+  if (command === 'printf' && args[0] === '%b') {
+    const text = args.slice(1).join('')
+    if (/\\[^0]/.test(text)) unsupported(shell)
+    return success(
+      text.replaceAll(/\\(0[0-7]{0,3})/g, (_, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8))),
+    )
+  }
+
+  return shell.machine.run(words, input)
 }
 
 /** Splits tokens at operators. `after` is the operator before a part. */
@@ -91,31 +136,32 @@ function split(tokens: readonly Token[], operators: readonly string[]): {after?:
   return parts
 }
 
-function tokenize(script: string, args: readonly string[], name: string): Token[] {
-  const unsupported = (): never => {
-    throw new NotSimulated(`run this shell script on ${name}; its shell only has simple commands`)
-  }
+function unsupported({machine}: Shell): never {
+  throw new NotSimulated(`run this shell script on ${machine.name}; its shell only has simple commands`)
+}
 
-  const expand = (text: string): string =>
-    text.replaceAll(/\$(\d)?/g, (_, digit?: string) =>
-      digit === undefined ? unsupported() : (args[Number(digit)] ?? ''),
-    )
-  const unquote = (word: string): string =>
-    word.replaceAll(
-      PIECE,
-      (_, single?: string, double?: string, escaped?: string, plain?: string) =>
-        single ?? escaped ?? expand(double ?? plain ?? ''),
-    )
+/** Replaces the parameters and commands in a word, and removes its quotes. */
+function expandWord(shell: Shell, word: string): string[] {
+  if (word === '"$@"') return shell.args.slice(1)
+  const valueOf = (name: string): string =>
+    /^\d$/.test(name) ? (shell.args[Number(name)] ?? '') : (shell.variables.get(name) ?? unsupported(shell))
+  const pieces = [...word.matchAll(PIECE)].map(([, command, single, double, escaped, plain = '']) => {
+    if (command !== undefined) return runInShell(shell, command, () => '').stdout.replace(/\n+$/, '')
+    return single ?? escaped ?? (double ?? plain).replaceAll(/\$([\d?]|\w*)/g, (_, name: string) => valueOf(name))
+  })
+  return [pieces.join('')]
+}
+
+function tokenize(script: string, shell: Shell): Token[] {
   const pattern = new RegExp(TOKEN)
   const text = script.trim()
   const tokens: Token[] = []
   while (pattern.lastIndex < text.length) {
-    const [, operator, word = ''] = pattern.exec(text) ?? unsupported()
+    const [, operator, word = ''] = pattern.exec(text) ?? unsupported(shell)
     // `2>file` would otherwise be taken for an argument and a redirection of stdout.
-    if (/^\d$/.test(word) && text[pattern.lastIndex] === '>') unsupported()
-    if (KEYWORD.test(word) && !('word' in (tokens.at(-1) ?? {}))) unsupported()
-    if (word === '"$@"') tokens.push(...args.slice(1).map((arg) => ({word: arg})))
-    else tokens.push(operator === undefined ? {word: unquote(word)} : {operator})
+    if (/^\d$/.test(word) && text[pattern.lastIndex] === '>') unsupported(shell)
+    if (KEYWORD.test(word) && !('word' in (tokens.at(-1) ?? {}))) unsupported(shell)
+    tokens.push(operator === undefined ? {word} : {operator})
   }
 
   return tokens

@@ -39,7 +39,7 @@ export function restoreRun(world: World, before: GuestRecord): void {
 }
 
 function startRun(world: World, guest: GuestRecord, paused?: 'prelaunch'): void {
-  const run = newRun(world, withOptions(guest.config, {lock: undefined}))
+  const run = newRun(world, {...guest, config: withOptions(guest.config, {lock: undefined})})
   world.store.of('guests').update(guest.vmid, {run: {...run, ...(paused && {paused})}})
 }
 

@@ -1,8 +1,12 @@
 import {loadGuest} from '../guest/guests.js'
 import {parseProperties} from '../qemu/config/property-string.js'
+import {BROKEN} from '../system/autopilot-scripts.js'
+import {bootState, dhcpSecondsLeft} from '../system/boot.js'
+import {guestMachine} from '../system/machines.js'
 import {guestLimits} from '../views/guest-figures.js'
 import {getty, untilHangup} from './login-shell.js'
 import {joinConsole, openScreen, openTerminal, placeOf, spiceAnswer, vncAnswer} from './open-console.js'
+import {rootShell} from './root-shell.js'
 import {Tty} from './tty.js'
 
 import type {Call, Routes} from '../kernel/call.js'
@@ -32,7 +36,7 @@ export function guestConsoleRoutes(type: GuestType): Routes {
         taskId: call.vmid,
         path: pathOf(call),
         privilege: 'VM.Console',
-        command: type === 'lxc' ? containerCommand(call.vmid) : `/usr/sbin/qm terminal ${call.vmid} -escape 0`,
+        command: type === 'lxc' ? containerCommand(guest) : `/usr/sbin/qm terminal ${call.vmid} -escape 0`,
         sit: () => seatAt(call, guest),
       })
       return {...answer, port: String(answer.port)}
@@ -50,8 +54,10 @@ export function openSpice(call: Call, title: string): ReturnType<typeof spiceAns
 
 const pathOf = (call: Call): string => `/vms/${call.vmid}`
 
-const containerCommand = (vmid: number): string =>
-  `/usr/bin/dtach -A /var/run/dtach/vzctlconsole${vmid} -r winch -z lxc-console -n ${vmid} -e -1`
+function containerCommand({config, vmid}: GuestRecord): string {
+  const program = config['cmode'] === 'shell' ? `lxc-attach --clear-env -n ${vmid}` : `lxc-console -n ${vmid} -e -1`
+  return `/usr/bin/dtach -A /var/run/dtach/vzctlconsole${vmid} -r winch -z ${program}`
+}
 
 /** A connection to the guest's terminal, or to one that only shows why there is none. */
 function seatAt(call: Call, asked: GuestRecord): Seat {
@@ -64,7 +70,7 @@ function seatAt(call: Call, asked: GuestRecord): Seat {
     return {tty, ended: Promise.resolve(), leave() {}}
   }
 
-  const tty = world.consoles.terminalOf(guest.vmid, guest.run.startedAt, () => startTerminal(guest))
+  const tty = world.consoles.terminalOf(guest.vmid, guest.run.startedAt, () => startTerminal(world, guest))
   const serial = guest.type === 'lxc' ? undefined : serialOf(guest, call.text('serial'))
   return {
     tty,
@@ -77,6 +83,7 @@ function seatAt(call: Call, asked: GuestRecord): Seat {
 function refusalOf(call: Call, guest: GuestRecord): string | undefined {
   const node = call.world.node(guest.node)
   if (!call.world.reaches(call.node, node)) return `ssh: connect to host ${node.ip} port 22: No route to host`
+  if (guest.run && guest.config['cmode'] === 'shell' && guest.behaviour?.system?.isBroken) return `bash: ${BROKEN}`
   if (guest.type === 'lxc') return guest.run ? undefined : `lxc-console: ${guest.vmid} is not running`
   const serial = serialOf(guest, call.text('serial'))
   if ('refusal' in serial) return serial.refusal
@@ -103,11 +110,18 @@ function serialOf({config}: GuestRecord, asked: string | undefined): {name: stri
  * Starts the terminal of a guest. A serial port has no size and drops output while no client is connected. A container's output
  * is kept for the first client.
  */
-function startTerminal(guest: GuestRecord): Tty {
+function startTerminal(world: World, guest: GuestRecord): Tty {
   const isContainer = guest.type === 'lxc'
   const hostname = guestLimits(guest).name
   const tty = new Tty(isContainer ? FIRST_SIZE : undefined, isContainer)
-  void untilHangup(getty(tty, {hostname, issue: `Linux ${hostname} ${isContainer ? 'tty1' : 'ttyS0'}`}))
+  const showLogin = (): void => {
+    void untilHangup(getty(tty, {hostname, issue: `Linux ${hostname} ${isContainer ? 'tty1' : 'ttyS0'}`}))
+  }
+
+  const state = bootState(world, guest)
+  if (guest.config['cmode'] === 'shell') void untilHangup(rootShell(tty, guestMachine(world, guest)))
+  else if (state === 'running') showLogin()
+  else if (state === 'starting') world.clock.after(dhcpSecondsLeft(world, guest), showLogin)
   return tty
 }
 

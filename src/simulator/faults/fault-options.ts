@@ -68,6 +68,8 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   lock: {needs: ['vmid'], takes: ['lock']},
   'agent-refusal': {needs: ['vmid', 'command'], takes: ['text']},
   'bad-update': {needs: ['vmid']},
+  'boot-hang': {needs: ['vmid']},
+  'init-missing': {needs: ['vmid']},
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'storage-offline': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},

@@ -87,6 +87,10 @@ export type FaultEvent =
   | {readonly kind: 'tickets-expired'}
   /** Damages the newest backup of a guest. Default: `truncated`. */
   | {readonly kind: 'backup-damage'; readonly vmid: number; readonly storage?: string; readonly damage?: BackupDamage}
+  /** Damages a guest's disk: from its next start, it runs but never finishes booting. Later backups have the damage too. */
+  | {readonly kind: 'boot-hang'; readonly vmid: number}
+  /** Like `boot-hang`, but a container fails to start. */
+  | {readonly kind: 'init-missing'; readonly vmid: number}
   /** A backup server verifies all its snapshots, also verified ones. Damaged ones fail. */
   | {readonly kind: 'backup-verify'; readonly storage: string}
   /** Switches a node on, whatever the reason is that it was off. */

@@ -1,3 +1,4 @@
+import {changeSystem} from '../system/disk.js'
 import {apiFailure, type Answer, success} from '../http/answer.js'
 import {type Json, PveError} from '../kernel/pve-error.js'
 import {applyFault, expireTickets, type FaultGround, nodeOf, undoFault, resumePvestatd} from './cluster-faults.js'
@@ -95,6 +96,14 @@ export class Faults {
 
       case 'tickets-expired': {
         expireTickets(this.world)
+        break
+      }
+
+      case 'boot-hang':
+      case 'init-missing': {
+        if (!this.world.store.of('guests').has(spec.vmid))
+          throw new FaultError('not-found', `there is no guest ${spec.vmid}`)
+        changeSystem(this.world, spec.vmid, {bootFault: spec.kind})
         break
       }
 

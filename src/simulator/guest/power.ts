@@ -22,8 +22,16 @@ export interface StopOptions {
 }
 
 /** The process of a guest that is being started. */
-export function newRun(world: World, config: GuestRecord['config']): NonNullable<GuestRecord['run']> {
-  return {pid: FIRST_PID + (world.meta.lastPid % PID_RANGE), startedAt: world.clock.nowMs(), config}
+export function newRun(
+  world: World,
+  {behaviour, config}: Pick<GuestRecord, 'behaviour' | 'config'>,
+): NonNullable<GuestRecord['run']> {
+  return {
+    pid: FIRST_PID + (world.meta.lastPid % PID_RANGE),
+    startedAt: world.clock.nowMs(),
+    config,
+    ...(behaviour?.system?.bootFault && {isBootStuck: true}),
+  }
 }
 
 /** Time limit of the shutdown in seconds: the requested one, or that of the guest's `startup` option. */

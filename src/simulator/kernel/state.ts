@@ -163,6 +163,8 @@ export interface RunRecord {
   readonly paused?: true | 'prelaunch'
   /** The configuration at the start of the process. */
   readonly config: GuestConfig
+  /** Set if the guest was started from a disk with a boot fault. */
+  readonly isBootStuck?: true
   readonly agent?: AgentState
   readonly leaving?: DepartureRecord
 }
@@ -217,6 +219,8 @@ export interface SystemState {
   readonly isAppUpdated?: boolean
   /** True after an update with the fault `bad-update`: all commands fail, and no port answers. */
   readonly isBroken?: boolean
+  /** What goes wrong when the guest is started from this disk. */
+  readonly bootFault?: 'boot-hang' | 'init-missing'
   /** A finished update job of the autopilot, until its folder is deleted. */
   readonly job?: {readonly folder: string; readonly report: string; readonly breaksGuest: boolean} | undefined
 }

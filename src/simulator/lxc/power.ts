@@ -39,11 +39,19 @@ async function boot(world: World, guest: GuestRecord, task: Task): Promise<void>
   checkQuotas(next)
   checkVolumes(world, next)
   checkBridges(world, next, task)
+  checkInit(next, task)
   await task.sleep(START_SECONDS)
   const current = loadGuest(world, 'lxc', node, vmid)
   world.store.of('guests').update(vmid, {
-    run: newRun(world, current.config),
+    run: newRun(world, current),
   })
+}
+
+function checkInit({behaviour, vmid}: GuestRecord, task: Task): void {
+  if (behaviour?.system?.bootFault !== 'init-missing') return
+  task.log('sync_wait: 34 An error occurred in another process (expected sequence number 7)')
+  task.log(`__lxc_start: 2119 Failed to spawn container "${vmid}"`)
+  die(`startup for container '${vmid}' failed`)
 }
 
 function checkQuotas({config}: GuestRecord): void {
@@ -93,7 +101,7 @@ export async function stopContainer(
 /** Stops a container or shuts it down. The caller holds the lock, or needs none. */
 export async function halt(
   world: World,
-  {node, vmid, config, behaviour}: GuestRecord,
+  {node, vmid, config, behaviour, run}: GuestRecord,
   task: Task,
   {shutdown = false, force = false, timeout}: StopOptions = {},
 ): Promise<void> {
@@ -101,7 +109,7 @@ export async function halt(
   if (isStopped()) return
   if (shutdown) {
     const patience = shutdownSeconds({config}, timeout)
-    const needs = behaviour?.shutdownSeconds
+    const needs = run?.isBootStuck ? undefined : behaviour?.shutdownSeconds
     if (needs !== undefined && needs <= patience) await task.sleep(needs)
     else if (!(await awaitStop(task, patience, isStopped)) && !force) {
       task.log(`command 'lxc-stop -n ${vmid} --nokill --timeout ${patience}' failed: exit code 1`)

@@ -52,14 +52,20 @@ export function currentStatus(world: World, guest: GuestRecord): Entry {
 /** Network interfaces of a running container; null if it is not running on this node. */
 export function interfaces(world: World, guest: GuestRecord | undefined): Json {
   if (!guest?.run) return null
-  const found = [interfaceEntry(world, 'lo', '00:00:00:00:00:00', '127.0.0.1/8', '::1/128')]
+  // It is the container's init that sets the addresses, even those of `lo`.
+  const {isBootStuck} = guest.run
+  const loopback = isBootStuck ? [] : ['127.0.0.1/8', '::1/128']
+  const found = [interfaceEntry(world, 'lo', '00:00:00:00:00:00', ...loopback)]
   for (const [key, value] of Object.entries(guest.config)) {
     if (!/^net\d+$/.test(key)) continue
     const net = parsePropertyString(String(value))
     const hwaddr = (net.get('hwaddr') ?? '').toLowerCase()
     const ip = net.get('ip')
-    const address = ip === 'dhcp' ? leasedAddress(hwaddr) : ip === 'manual' ? undefined : ip
-    found.push(interfaceEntry(world, net.get('name') ?? key, hwaddr, address, linkLocal(hwaddr)))
+    const hasLink = net.get('link_down') !== '1'
+    const lease = hasLink ? leasedAddress(hwaddr) : undefined
+    const address = ip === 'dhcp' ? lease : ip === 'manual' ? undefined : ip
+    const addresses = isBootStuck ? [] : [address, hasLink ? linkLocal(hwaddr) : undefined]
+    found.push(interfaceEntry(world, net.get('name') ?? key, hwaddr, ...addresses))
   }
 
   return found

@@ -75,7 +75,7 @@ async function boot(world: World, guest: GuestRecord, task: Task, wakesUp = fals
     ...rest,
     config,
     run: {
-      ...newRun(world, config),
+      ...newRun(world, {...rest, config}),
       ...(!wakesUp && {agent: {bootedAt: world.clock.nowMs()}}),
     },
   })
@@ -174,7 +174,7 @@ async function stopLocked(
 
 /** Waits until the guest has shut down; false if it exceeds the time limit. A paused guest ignores the request. */
 async function obeys(world: World, guest: GuestRecord, task: Task, seconds: number): Promise<boolean> {
-  const needs = guest.run?.paused ? undefined : guest.behaviour?.shutdownSeconds
+  const needs = guest.run?.paused || guest.run?.isBootStuck ? undefined : guest.behaviour?.shutdownSeconds
   if (needs !== undefined && needs < seconds) {
     await task.sleep(needs)
     return true

@@ -10,7 +10,8 @@ const UPDATES = [
 ] as const
 type Update = (typeof UPDATES)[number]
 
-const BROKEN = 'error while loading shared libraries: libc.so.6: invalid ELF header'
+/** The error of every program in a guest that a bad update has broken. */
+export const BROKEN = 'error while loading shared libraries: libc.so.6: invalid ELF header'
 
 /** The scripts with which a restore test checks systemd, a port or a URL. They print nothing if the guest works. */
 const CHECKS = [

@@ -71,7 +71,7 @@ function findHost(world: World, host: string, tools?: GuestTools): {machine?: Ma
     (guest) => isNamed(hostNameOf(guest)) || hasAddress(world, guest, host),
   )
   if (guests.length === 0) throw new NotSimulated(`connect to ${host}, which is not one of its nodes or guests`)
-  const running = guests.find(({run}) => run !== undefined && run.paused === undefined)
+  const running = guests.find(({run}) => run !== undefined && run.paused === undefined && !run.isBootStuck)
   if (!running) return {isHealthy: false}
   return {machine: guestMachine(world, running), isHealthy: systemOf(world, running.vmid).isBroken !== true}
 }

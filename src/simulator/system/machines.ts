@@ -1,6 +1,7 @@
 import {queueCommand} from '../ha/resources.js'
 import {hasPath} from '../storage/node-paths.js'
 import {listsUpdates, runAutopilotScript} from './autopilot-scripts.js'
+import {bootState} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
 import {
   type CommandResult,
@@ -46,9 +47,21 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   }
   const programs: Programs = {
     cat: (args, input) => cat(machine, args, input),
+    test(args) {
+      const [flag, path = ''] = args
+      if (flag !== '-e' && flag !== '-f') return unsupported(['test', ...args], name)
+      const exists = machine.readFile(path) !== undefined || (flag === '-e' && path === '/run/systemd/system')
+      return {...success(), exitCode: exists ? 0 : 1}
+    },
     wc: (args, input) =>
       args.join(' ') === '-c' ? success(`${input().length}\n`) : unsupported(['wc', ...args], name),
-    systemctl: (args) => (args[0] === 'is-active' ? success('active\n') : unsupported(['systemctl', ...args], name)),
+    systemctl(args) {
+      const state = bootState(world, guest)
+      const isBooted = state === 'running'
+      if (args[0] === 'is-system-running') return {...success(`${state}\n`), exitCode: isBooted ? 0 : 1}
+      if (args[0] === 'is-active') return isBooted ? success('active\n') : {...success('inactive\n'), exitCode: 3}
+      return unsupported(['systemctl', ...args], name)
+    },
   }
   return machine
 }

@@ -32,9 +32,9 @@ export async function requireAgent(
   const guest = loadVm(world, node, vmid)
   if (!isAgentEnabled(guest)) die('No QEMU guest agent configured')
   if (!guest.run) die(`VM ${vmid} is not running`)
-  const {agent, paused} = guest.run
+  const {agent, isBootStuck, paused} = guest.run
   const isBooting = agent?.bootedAt !== undefined && world.secondsLeft(agent.bootedAt, BOOT_SECONDS) > 0
-  const answers = paused || agent?.stuck || isBooting ? undefined : guest.behaviour?.agent
+  const answers = paused || agent?.stuck || isBooting || isBootStuck ? undefined : guest.behaviour?.agent
   if (!answers) {
     await world.clock.sleep(PING_SECONDS, {wait: 'patience'})
     die('QEMU guest agent is not running')

@@ -1,0 +1,41 @@
+import {shellWord} from '../text/shell-words.js'
+
+/** How far the init system of a container has got. */
+export interface InitState {
+  /** `unknown`: no known init system runs. That is also so in the first moments of a boot, so ask again. */
+  readonly state: 'booted' | 'starting' | 'unknown'
+  /** The evidence, such as `systemd is degraded`. It contains no free text from the guest. */
+  readonly detail: string
+}
+
+/**
+ * OpenRC keeps `rc.starting` while it enters a runlevel. The init of sysvinit and BusyBox starts its login prompts when the boot
+ * scripts have ended (inittab(5)).
+ */
+const WITHOUT_SYSTEMD = `if [ -d /run/openrc ]; then
+  case $(cat /run/openrc/softlevel) in
+    '' | sysinit | boot | single | shutdown | reboot) state=starting ;;
+    *) state=running ;;
+  esac
+  [ -e /run/openrc/rc.starting ] && state=starting
+  echo OpenRC $state
+elif [ "$(cat /proc/1/comm)" = init ] && [ -e /etc/inittab ]; then
+  if grep -qsE '^[0-9]+ [(][a-z]*getty[)] . 1 ' /proc/[0-9]*/stat; then echo init running; else echo init starting; fi
+fi`
+
+/** A POSIX script whose output `parseInitState` reads. It does not wait, and exits with 0. The systemd test is sd_booted(3). */
+export const INIT_STATE_SCRIPT = `test -e /run/systemd/system && echo systemd "$(systemctl is-system-running)" && exit 0
+/bin/sh -c ${shellWord(WITHOUT_SYSTEMD)}
+exit 0`
+
+const STATE_LINE = /^(systemd|OpenRC|init) (running|degraded|initializing|starting|maintenance|stopping)?$/m
+
+/** Reads the output of `INIT_STATE_SCRIPT`, which may be mixed with error messages. */
+export function parseInitState(output: string): InitState {
+  const [, init, status = 'not answering'] = STATE_LINE.exec(output) ?? []
+  if (init === undefined) return {state: 'unknown', detail: 'no known init system is running'}
+  return {
+    state: status === 'running' || status === 'degraded' ? 'booted' : 'starting',
+    detail: `${init} is ${status === 'maintenance' ? 'in emergency mode' : status}`,
+  }
+}

@@ -1,0 +1,3 @@
+import {describeRealShell} from '../helpers/real-shell.js'
+
+describeRealShell('busybox ash')

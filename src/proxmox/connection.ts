@@ -1,7 +1,9 @@
-import {ResultAsync} from 'neverthrow'
+import {ResultAsync, type Result} from 'neverthrow'
 import {proxmoxApi, type Proxmox} from 'proxmox-api'
 
 import {systemClock} from '../domain/time/clock.js'
+import type {Failure} from '../domain/failure.js'
+import type {Bitmap} from '../domain/shell/png.js'
 import type {Terminal} from '../domain/shell/terminal.js'
 import {Secret} from '../domain/text/secret.js'
 import type {Params} from './encode.js'
@@ -12,6 +14,7 @@ import {RequestError, type Method} from './request-error.js'
 import type {ConnectionSettings, Credentials, Session} from './settings.js'
 import type {TerminalAddress, TerminalOptions} from './terminal.js'
 import type {UploadForm} from './upload.js'
+import type {CaptureOptions} from './vnc.js'
 
 /** A connection to one cluster, with one login. */
 export interface Connection {
@@ -35,6 +38,8 @@ export interface Connection {
    * @returns undefined if the terminal did not accept its ticket
    */
   joinTerminal(address: TerminalAddress, options: TerminalOptions): ResultAsync<Terminal | undefined, RequestError>
+  /** Reads a screen that was opened with `vncproxy`. The inner result is that of the VNC session. */
+  captureScreen(address: TerminalAddress, options: CaptureOptions): ResultAsync<Result<Bitmap, Failure>, RequestError>
   /** The endpoint that answered last, and all known endpoints; for messages. */
   readonly endpoints: {readonly current: EndpointInfo | undefined; list(): readonly EndpointInfo[]}
   /** The server's clock, in ms since 1970. Ages and dates of server data are calculated with this time. */
@@ -65,13 +70,18 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
     // The path builder exposes the object that it is given, so that object must not contain secrets.
     return proxmoxApi({doRequest})
   }
+  const opener = ({endpoint, path, port, ticket}: TerminalAddress, signal: AbortSignal | undefined) => {
+    const params = {port, vncticket: ticket.reveal()}
+    return (onMessage: TerminalOptions['onOutput']) =>
+      engine.openChannel(endpoint, `${path}/vncwebsocket`, params, {onMessage, signal})
+  }
   const join = async (address: TerminalAddress, options: TerminalOptions): Promise<Terminal | undefined> => {
     const {joinTerminal} = await import('./terminal.js')
-    const {endpoint, path, port, ticket} = address
-    const params = {port, vncticket: ticket.reveal()}
-    const open = (onMessage: TerminalOptions['onOutput']) =>
-      engine.openChannel(endpoint, `${path}/vncwebsocket`, params, {onMessage, signal: options.signal})
-    return joinTerminal(address, open, options)
+    return joinTerminal(address, opener(address, options.signal), options)
+  }
+  const capture = async (address: TerminalAddress, options: CaptureOptions): Promise<Result<Bitmap, Failure>> => {
+    const {captureScreen} = await import('./vnc.js')
+    return captureScreen(opener(address, options.signal), options)
   }
 
   return {
@@ -82,6 +92,8 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
       ResultAsync.fromPromise(engine.upload(path, form, options), (error) => asRequestError(error, 'post')),
     joinTerminal: (address, options) =>
       ResultAsync.fromPromise(join(address, options), (error) => asRequestError(error, 'get')),
+    captureScreen: (address, options) =>
+      ResultAsync.fromPromise(capture(address, options), (error) => asRequestError(error, 'get')),
     endpoints: engine.endpoints,
     serverTime: () => engine.serverTime(),
     isSimulator: () => engine.isSimulator(),

@@ -38,6 +38,7 @@ const everything = requestsOf((connection) => {
     consoles.openGuest(vm, 'serial1'),
     consoles.openGuest(vm),
     consoles.openGuest(container),
+    consoles.captureScreen(vm),
     consoles.openNode('pve1'),
     access.permissions(),
     access.createToken('root@pam', 'cli', {comment: 'homelab', privilegeSeparation: true}),

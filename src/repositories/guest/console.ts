@@ -2,6 +2,8 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import type {Bitmap} from '../../domain/shell/png.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
 import type {Connection} from '../../proxmox/connection.js'
 import type {TerminalAddress, TerminalOptions} from '../../proxmox/terminal.js'
@@ -19,13 +21,15 @@ export interface WaitingConsole {
   /** URL of the same console in the web interface. */
   readonly webUrl?: string
   readonly address: TerminalAddress
+  /** The VNC password of a screen. Older servers use the ticket instead. */
+  readonly password?: Secret
 }
 
 export type JoinOptions = Pick<TerminalOptions, 'onOutput' | 'signal'>
 
-/** Terminals: `…/termproxy`, and `…/vncwebsocket` at the same endpoint (docs/proxmox/api.md, "Consoles"). */
+/** `…/termproxy` or `…/vncproxy`, then `…/vncwebsocket` at the same endpoint (docs/proxmox/api.md, "Consoles"). */
 export class ConsoleRepository {
-  constructor(private readonly connection: Pick<Connection, 'api' | 'endpoints' | 'joinTerminal'>) {}
+  constructor(private readonly connection: Pick<Connection, 'api' | 'captureScreen' | 'endpoints' | 'joinTerminal'>) {}
 
   /** @param serial serial port, if the VM has several: `serial1` */
   openGuest(guest: GuestRef, serial?: string): ResultAsync<WaitingConsole, Failure> {
@@ -62,6 +66,23 @@ export class ConsoleRepository {
       .mapErr((error) => failureFromRequest(error, {what: `join ${what}`}))
   }
 
+  /** Reads the screen of a running VM over VNC (docs/proxmox/api.md, "Screens"). */
+  captureScreen(vm: GuestRef, signal?: AbortSignal): ResultAsync<Bitmap, Failure> {
+    const what = `the screen of ${guestLabel(vm)}`
+    const send = () => this.connection.api.nodes.$(vm.node).qemu.$(vm.vmid).vncproxy.$post({websocket: true})
+    return this.open(what, `/nodes/${vm.node}/qemu/${vm.vmid}`, send).andThen(({address, password, upid}) => {
+      const explain = ({kind, message}: Failure): Failure => ({
+        kind,
+        message: `Cannot read ${what}: ${message}`,
+        hint: `Try again, or see the console's log: homelab proxmox task log ${shellWord(upid)}`,
+      })
+      return this.connection
+        .captureScreen(address, {password: password ?? address.ticket, signal})
+        .mapErr((error) => failureFromRequest(error, {what: `read ${what}`}))
+        .andThen((captured) => captured.mapErr(explain))
+    })
+  }
+
   private address(query: Readonly<Record<string, string>>): string {
     return `${this.connection.endpoints.current?.url ?? ''}/?${new URLSearchParams(query)}`
   }
@@ -79,7 +100,9 @@ export class ConsoleRepository {
         endpoint === undefined
       )
         return failAsync('protocol-error', `Cannot open ${what}: the server's answer contains no terminal`)
-      return okAsync({what, upid, user, address: {endpoint, path, port, user, ticket: new Secret(ticket)}})
+      const address = {endpoint, path, port, user, ticket: new Secret(ticket)}
+      const password = asText(row.password)
+      return okAsync({what, upid, user, address, ...(password !== undefined && {password: new Secret(password)})})
     })
   }
 }

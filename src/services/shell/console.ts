@@ -221,7 +221,8 @@ export class ConsoleService extends Service {
   }
 }
 
-function notRunning(guest: Guest): Failure {
+/** The refusal for the console of a stopped guest or a template. */
+export function notRunning(guest: Guest): Failure {
   const topic = topicOf(guest.type)
   return guest.template
     ? failure('refused', `${guestLabel(guest)} is a template and has no console`, {

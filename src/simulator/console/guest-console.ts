@@ -8,6 +8,7 @@ import {getty, untilHangup} from './login-shell.js'
 import {joinConsole, openScreen, openTerminal, placeOf, spiceAnswer, vncAnswer} from './open-console.js'
 import {rootShell} from './root-shell.js'
 import {Tty} from './tty.js'
+import {vmScreen} from './vm-screen.js'
 
 import type {Call, Routes} from '../kernel/call.js'
 import type {GuestRecord} from '../kernel/state.js'
@@ -26,7 +27,8 @@ export function guestConsoleRoutes(type: GuestType): Routes {
   return {
     [`POST ${path}/vncproxy`](call) {
       loadGuest(call.world, type, placeOf(call), call.vmid)
-      return vncAnswer(call, openScreen(call, {taskType: 'vncproxy', taskId: call.vmid, path: pathOf(call)}))
+      const screen = type === 'qemu' ? () => vmScreen(call) : undefined
+      return vncAnswer(call, openScreen(call, {taskType: 'vncproxy', taskId: call.vmid, path: pathOf(call)}, screen))
     },
 
     [`POST ${path}/termproxy`](call) {

@@ -3,6 +3,7 @@ import {createHmac} from 'node:crypto'
 import {die, PveError, type Json} from '../kernel/pve-error.js'
 import {asCommand, serveTerminal, type Seat} from './term-proxy.js'
 import {isConsoleTicket, makeConsoleTicket} from './ticket.js'
+import {serveVnc} from './vnc-server.js'
 
 import type {Duplex} from 'node:stream'
 import type {Call} from '../kernel/call.js'
@@ -53,14 +54,23 @@ export function openTerminal(call: Call, {command, privilege, sit, ...console}: 
   })
 }
 
-/** Opens a graphical console. Nothing is displayed, so the worker disconnects every client. */
-export function openScreen(call: Call, console: Console): ConsoleAnswer {
-  return open(call, console, 'vnc proxy', async (task, {accepted}) => {
+/**
+ * Opens a graphical console.
+ * @param screen returns the lines of text to show. Without it, the worker disconnects every client
+ */
+export function openScreen(call: Call, console: Console, screen?: () => readonly string[]): ConsoleAnswer {
+  const answer: ConsoleAnswer = open(call, console, 'vnc proxy', async (task, {accepted}) => {
     const stream = await waitFor(task, accepted)
     if (!stream) die('connection timed out')
-    stream.destroy()
-    die('the screen of a guest is not simulated')
+    try {
+      if (!screen) die('this screen is not simulated')
+      await serveVnc(stream, generatedPassword(call, answer) ?? answer.ticket, screen())
+    } catch (error) {
+      stream.destroy()
+      throw error
+    }
   })
+  return answer
 }
 
 function open(
@@ -103,13 +113,23 @@ export function joinConsole(call: Call, path: string): Json {
   return {port}
 }
 
-/** Further fields in the reply to `vncproxy`: the expected certificate and, on request, a password. */
+/** Further fields in the reply to `vncproxy`: the expected certificate, and the password if one was generated. */
 export function vncAnswer(call: Call, answer: ConsoleAnswer): Json {
-  const {fingerprints, meta} = call.world
-  const password = call.flag('generate-password')
-    ? {password: createHmac('sha256', meta.authKey).update(answer.ticket).digest('base64url').slice(0, 8)}
-    : {}
-  return {...answer, port: String(answer.port), cert: fingerprints.get(call.node) ?? '', ...password}
+  const password = generatedPassword(call, answer)
+  return {
+    ...answer,
+    port: String(answer.port),
+    cert: call.world.fingerprints.get(call.node) ?? '',
+    ...(password !== undefined && {password}),
+    ...(call.world.release === '9.2' && {ticket: `${password}:${answer.ticket}`}),
+  }
+}
+
+/** Older releases generate a VNC password only on request (docs/proxmox/api.md, "Screens"). */
+function generatedPassword(call: Call, {ticket}: ConsoleAnswer): string | undefined {
+  const {meta, release} = call.world
+  if (release !== '9.2' && !call.flag('generate-password')) return undefined
+  return createHmac('sha256', meta.authKey).update(ticket).digest('base64url').slice(0, 8)
 }
 
 /** The connection file for a SPICE viewer. */

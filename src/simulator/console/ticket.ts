@@ -23,8 +23,9 @@ export function makeConsoleTicket(world: World, claim: ConsoleClaim): string {
   return `${plain}::${signature(world, plain, claim)}`
 }
 
+/** Verifies a ticket, and ignores a VNC password in front of it. */
 export function isConsoleTicket(world: World, claim: ConsoleClaim, ticket: string): boolean {
-  const [, plain, hex, signed] = /^(PVEVNC:([\dA-F]{8}))::([^:\s]+)$/.exec(ticket) ?? []
+  const [, plain, hex, signed] = /^(?:[!-~]{8}:)?(PVEVNC:([\dA-F]{8}))::([^:\s]+)$/.exec(ticket) ?? []
   if (plain === undefined || hex === undefined || signed === undefined) return false
   const age = world.clock.now() - Number.parseInt(hex, 16)
   return age < LIFETIME_SECONDS && age > -FUTURE_SECONDS && sameText(signature(world, plain, claim), signed)

@@ -52,6 +52,7 @@ describe('the standalone binary', () => {
       expect(run('vm', 'list', '--jq', 'map(select(.name == "web")) | length').trim()).to.equal('1')
       expect(run('vm', 'create', '--help')).to.contain('USAGE')
       expect(run('__complete', 'homelab', 'vm', 'sho')).to.contain('show')
+      expect(run('vm', 'screenshot', 'db', '--to', '-')).to.match(/^.PNG/)
       run('autopilot', 'backup', 'run', '--file', file)
       expect(run('autopilot', 'install', '--dry-run', '--file', file)).to.contain(`${home}/homelab autopilot serve`)
     } finally {

@@ -37,25 +37,25 @@ export interface LocalSink {
   discard(): Promise<void>
 }
 
+interface OpenedSink {
+  readonly sink: LocalSink
+  readonly path: string
+  /** True if `commit` would overwrite an existing file. */
+  readonly replacesFile: boolean
+}
+
 /**
  * Writes to a file, or to stdout for `-`. In a folder, the file gets the name of the source. Existing files are
  * replaced atomically and keep their mode; pipes and devices are written directly. Fails with `usage` if the file
  * cannot be written.
  */
-export function localSink(
-  runtime: Runtime,
-  file: string,
-  sourceName: string,
-): ResultAsync<{readonly sink: LocalSink; readonly path: string}, Failure> {
-  if (file === '-') return new ResultAsync(Promise.resolve(ok({sink: stdoutSink(runtime), path: '-'})))
+export function localSink(runtime: Runtime, file: string, sourceName: string): ResultAsync<OpenedSink, Failure> {
+  if (file === '-')
+    return new ResultAsync(Promise.resolve(ok({sink: stdoutSink(runtime), path: '-', replacesFile: false})))
   return ResultAsync.fromPromise(openSink(runtime, file, sourceName), (error) => cannot('write', file, error))
 }
 
-async function openSink(
-  runtime: Runtime,
-  file: string,
-  sourceName: string,
-): Promise<{readonly sink: LocalSink; readonly path: string}> {
+async function openSink(runtime: Runtime, file: string, sourceName: string): Promise<OpenedSink> {
   const given = path.resolve(runtime.cwd, file)
   const there = await statOf(given)
   const full = there?.isDirectory() ? path.join(given, sourceName) : given
@@ -65,7 +65,7 @@ async function openSink(
   const handle = direct
     ? await open(full, 'w')
     : await open(part, 'wx', old === undefined ? undefined : old.mode & 0o777)
-  return {path: full, sink: fileSink(handle, direct ? undefined : {part, full})}
+  return {path: full, replacesFile: old?.isFile() ?? false, sink: fileSink(handle, direct ? undefined : {part, full})}
 }
 
 function fileSink(

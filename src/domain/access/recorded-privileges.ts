@@ -389,6 +389,7 @@ proxmox vm reboot: /vms VM.Audit, /vms VM.PowerMgmt
 proxmox vm rename --allow-duplicate: /vms VM.Audit, /vms VM.Config.Options
 proxmox vm reset: /vms VM.Audit, /vms VM.PowerMgmt
 proxmox vm resume: /vms VM.Audit, /vms VM.PowerMgmt
+proxmox vm screenshot --force --to: /vms VM.Audit, /vms VM.Console
 proxmox vm set --cores: /vms VM.Audit, /vms VM.Config.CPU
 proxmox vm set --description: /vms VM.Audit, /vms VM.Config.Options
 proxmox vm set --memory: /vms VM.Audit, /vms VM.Config.Memory

@@ -12,9 +12,9 @@ import {Engine, type EngineDeps, type RequestOptions, type UploadOptions} from '
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
 import type {ConnectionSettings, Credentials, Session} from './settings.js'
-import type {TerminalAddress, TerminalOptions} from './terminal.js'
+import type {TerminalAddress, TerminalOptions} from './console/terminal.js'
 import type {UploadForm} from './upload.js'
-import type {CaptureOptions} from './vnc.js'
+import type {CaptureOptions} from './console/vnc.js'
 
 /** A connection to one cluster, with one login. */
 export interface Connection {
@@ -76,11 +76,11 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
       engine.openChannel(endpoint, `${path}/vncwebsocket`, params, {onMessage, signal})
   }
   const join = async (address: TerminalAddress, options: TerminalOptions): Promise<Terminal | undefined> => {
-    const {joinTerminal} = await import('./terminal.js')
+    const {joinTerminal} = await import('./console/terminal.js')
     return joinTerminal(address, opener(address, options.signal), options)
   }
   const capture = async (address: TerminalAddress, options: CaptureOptions): Promise<Result<Bitmap, Failure>> => {
-    const {captureScreen} = await import('./vnc.js')
+    const {captureScreen} = await import('./console/vnc.js')
     return captureScreen(opener(address, options.signal), options)
   }
 

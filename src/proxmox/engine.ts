@@ -12,7 +12,7 @@ import type {AskSecondFactor} from './second-factor.js'
 import type {ConnectionSettings, Session} from './settings.js'
 import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
-import type {Channel} from './web-socket.js'
+import type {Channel} from './console/web-socket.js'
 
 export interface EngineDeps {
   readonly clock: Clock
@@ -168,7 +168,7 @@ export class Engine {
     const authenticator = await (this.#authenticator ??= this.#createAuthenticator())
     const headers = await authenticator.headers('get')
     this.#secrets = authenticator.secrets()
-    const {openChannel} = await import('./web-socket.js')
+    const {openChannel} = await import('./console/web-socket.js')
     const started = this.#deps.clock.now()
     const outcome = await openChannel({
       ...this.#encode(call, headers),

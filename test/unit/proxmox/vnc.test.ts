@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import sinon from 'sinon'
 
 import {Secret} from '../../../src/domain/text/secret.js'
-import {captureScreen} from '../../../src/proxmox/vnc.js'
+import {captureScreen} from '../../../src/proxmox/console/vnc.js'
 
 // The server's messages are written in hex.
 const words = (...values: number[]): string => values.map((value) => value.toString(16).padStart(4, '0')).join('')

@@ -1,9 +1,9 @@
 import {WebSocket, type RawData} from 'ws'
 import type {TLSSocket} from 'node:tls'
 
-import type {TerminalEnd} from '../domain/shell/terminal.js'
-import type {ExchangeProblem, HttpReply} from './http.js'
-import {DialError, dial, type DialRequest} from './tls.js'
+import type {TerminalEnd} from '../../domain/shell/terminal.js'
+import type {ExchangeProblem, HttpReply} from '../http.js'
+import {DialError, dial, type DialRequest} from '../tls.js'
 
 /** A two-way byte stream over a websocket. */
 export interface Channel {

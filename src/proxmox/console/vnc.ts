@@ -2,11 +2,11 @@
 import {PassThrough} from 'node:stream'
 import {ResultAsync, type Result} from 'neverthrow'
 
-import {fail, failure, type Failure} from '../domain/failure.js'
-import {ByteReader} from '../domain/shell/byte-reader.js'
-import type {Bitmap} from '../domain/shell/png.js'
-import {vncResponse} from '../domain/shell/vnc-auth.js'
-import type {Secret} from '../domain/text/secret.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {ByteReader} from '../../domain/shell/byte-reader.js'
+import type {Bitmap} from '../../domain/shell/png.js'
+import {vncResponse} from '../../domain/shell/vnc-auth.js'
+import type {Secret} from '../../domain/text/secret.js'
 import type {Channel} from './web-socket.js'
 
 type VncChannel = Pick<Channel, 'close' | 'closed' | 'send'>

@@ -1,6 +1,7 @@
 import {BaseCommand} from '../cli/base-command.js'
 import {findingsText, paintSeverities} from '../cli/doctor/text.js'
 import {choicesFlag, durationFlag} from '../cli/flags.js'
+import {lastTests} from '../cli/restore-test/history.js'
 import type {Finding, Severity} from '../domain/doctor/finding.js'
 import {EXIT_CODES} from '../domain/failure.js'
 import type {CheckName} from '../services/doctor/checks.js'
@@ -36,7 +37,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
 
   override async run(): Promise<DoctorReport> {
     const {flags} = await this.parse(Doctor)
-    const {auditIgnore = [], login, ssh} = await this.settings()
+    const {auditIgnore = [], endpoints, login, ssh} = await this.settings()
     const checks = CHECK_NAMES.filter(
       (name) => (flags.check ?? CHECK_NAMES).includes(name) && !flags.skip?.includes(name),
     )
@@ -44,6 +45,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
       auditIgnore,
+      backupTests: lastTests(this.environment, endpoints),
       ...(ssh !== undefined && {ssh}),
     })
     this.progress.start('check the cluster')

@@ -15,6 +15,11 @@ const COLUMNS: readonly Column<GuestAudit>[] = [
   {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
   {key: 'newest.storage', header: 'STORAGE'},
   {key: 'jobs', format: asList},
+  {
+    key: 'lastTest.result',
+    header: 'TEST',
+    format: (result, {lastTest}) => `${String(result)} ${asUptime(lastTest?.ageSeconds)} ago`,
+  },
   {key: 'codes', header: 'FINDINGS', format: asList},
   {key: 'exempt', default: false},
   {key: 'newest.time', header: 'NEWEST', format: asTime, default: false},

@@ -28,6 +28,7 @@ export const AUDIT_CODES = [
   'vmid-shared',
   'backup-damaged',
   'older-backup-damaged',
+  'test-failed',
   'not-verified',
   'backup-shrank',
   'no-checksum',

@@ -107,7 +107,7 @@ function sizeFault({format, sizeBytes, storage}: Backup, older: readonly Backup[
   const usual = sizes.sort((a, b) => a - b)[Math.floor(sizes.length / 2)] ?? 0
   if (sizeBytes >= usual / 2) return undefined
   const reason = `the newest backup on ${storage} has ${formatSize(sizeBytes)} instead of the usual ${formatSize(usual)}`
-  const advice = 'Unless you deleted data on purpose, protect an older backup, and test a restore.'
+  const advice = 'Unless you deleted data on purpose, protect an older backup, and run "homelab proxmox backup test".'
   return (sizeBytes < usual / 10 ? problem : warning)('backup-shrank', reason, {advice})
 }
 

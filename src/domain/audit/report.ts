@@ -1,6 +1,7 @@
 import type {Backup} from '../backup/backup.js'
 import {defined} from '../defined.js'
 import {guestOnNode, type GuestOnNode} from '../guest.js'
+import type {RecordedTest} from '../restore-test/recorded.js'
 import {UNKNOWN_CODES, type AuditCode} from './codes.js'
 import {contentFaults} from './contents.js'
 import {coverageFaults, enabledJobs, exclusionFaults, exemptionOf, jobFaults} from './coverage.js'
@@ -11,6 +12,7 @@ import {integrityFaults} from './integrity.js'
 import {notificationFaults} from './notifications.js'
 import {ageFaults, runFaults} from './runs.js'
 import {survivalFaults} from './survival.js'
+import {lastTestOf, testFaults, type LastTest} from './test-results.js'
 
 /** The six questions. */
 const RULES = [coverageFaults, runFaults, contentFaults, integrityFaults, survivalFaults, notificationFaults]
@@ -21,6 +23,8 @@ export interface AuditOptions {
   readonly maxAgeMs?: number
   /** True if the user chose some guests. Findings that concern no guest are then left out. */
   readonly isSelection?: boolean
+  /** The results of `backup test` for this cluster, latest first. */
+  readonly tests?: readonly RecordedTest[]
 }
 
 export interface GuestAudit extends GuestOnNode {
@@ -32,6 +36,7 @@ export interface GuestAudit extends GuestOnNode {
   /** The newest backup that is not known to be damaged or another guest's. */
   readonly newest?: Pick<Backup, 'storage' | 'time' | 'volume'>
   readonly ageSeconds?: number
+  readonly lastTest?: LastTest
   readonly codes: readonly AuditCode[]
 }
 
@@ -45,10 +50,16 @@ export interface AuditReport {
 }
 
 /** Judges the backups of the audited guests. */
-export function auditReport(facts: AuditFacts, {ignore = [], isSelection, maxAgeMs}: AuditOptions = {}): AuditReport {
+export function auditReport(
+  facts: AuditFacts,
+  {ignore = [], isSelection, maxAgeMs, tests = []}: AuditOptions = {},
+): AuditReport {
   const faults: Fault[] = [
     ...facts.audited.flatMap((subject) =>
-      faultsOf(subject, facts, maxAgeMs).map((fault) => ({...fault, guest: subject.guest})),
+      [...faultsOf(subject, facts, maxAgeMs), ...testFaults(subject, facts, tests)].map((fault) => ({
+        ...fault,
+        guest: subject.guest,
+      })),
     ),
     ...(isSelection ? [] : jobFaults(facts)),
   ]
@@ -58,7 +69,7 @@ export function auditReport(facts: AuditFacts, {ignore = [], isSelection, maxAge
     facts.guests,
   )
   return {
-    guests: facts.audited.map((subject) => rowOf(subject, findings, facts)),
+    guests: facts.audited.map((subject) => rowOf(subject, findings, facts, tests)),
     findings,
     ignored: findingsOf(faults.filter(isSilenced), facts.guests),
     skipped: facts.skipped,
@@ -76,7 +87,12 @@ function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | und
   return [...tooOld, ...unread, ...RULES.flatMap((rule) => rule(subject, facts))]
 }
 
-function rowOf(subject: GuestFacts, all: readonly AuditFinding[], facts: AuditFacts): GuestAudit {
+function rowOf(
+  subject: GuestFacts,
+  all: readonly AuditFinding[],
+  facts: AuditFacts,
+  tests: readonly RecordedTest[],
+): GuestAudit {
   const {guest} = subject
   const findings = all.filter(({vmids}) => vmids.includes(guest.vmid))
   const newest = newestGood(subject)
@@ -87,6 +103,7 @@ function rowOf(subject: GuestFacts, all: readonly AuditFinding[], facts: AuditFa
     jobs: enabledJobs(guest, facts).map(({id}) => id),
     newest: newest && {storage: newest.storage, time: newest.time, volume: newest.volume},
     ageSeconds: newest && Math.max(0, Math.round((facts.nowMs - timeOf(newest)) / 1000)),
+    lastTest: lastTestOf(subject, facts, tests),
     codes: [...new Set(findings.map(({code}) => code))],
   })
 }

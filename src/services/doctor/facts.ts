@@ -8,6 +8,7 @@ import type {StorageOnNode} from '../../domain/doctor/storage-rules.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import type {NodeDetails} from '../../domain/node/info.js'
+import type {RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -36,6 +37,7 @@ export interface DoctorSettings {
   readonly login: string
   readonly ssh?: SshSettings
   readonly auditIgnore?: readonly IgnoreRule[]
+  readonly backupTests?: readonly RecordedTest[]
   /** True for guests whose backups are monitored elsewhere. */
   isCovered?(guest: Guest): boolean
 }
@@ -91,6 +93,7 @@ export class Facts {
       this.respondingNodes().andThen((nodes) =>
         pve.service(BackupAuditService).audit({
           ignore: settings.auditIgnore ?? [],
+          tests: settings.backupTests ?? [],
           timeoutMs: settings.timeoutMs,
           skip: (guest) => !nodes.has(guest.node) || settings.isCovered?.(guest) === true,
         }),

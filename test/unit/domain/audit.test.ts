@@ -6,6 +6,7 @@ import {auditReport, type AuditOptions, type GuestAudit} from '../../../src/doma
 import {markOf} from '../../../src/domain/backup/autopilot-mark.js'
 import {readBackupLog} from '../../../src/domain/backup/log.js'
 import {fail} from '../../../src/domain/failure.js'
+import type {RecordedTest} from '../../../src/domain/restore-test/recorded.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {
   auditFacts,
@@ -31,6 +32,14 @@ const usbDisk = {type: 'dir', totalBytes: ROOT_BYTES, options: {path: '/mnt/usb'
 const keys = {options: {'encryption-key': 'aa:bb:cc', 'master-pubkey': '1'}}
 const encrypted = (keyFingerprint: string) => ({encrypted: true, keyFingerprint})
 const container = (mp0: string): Case => ({guests: [{type: 'lxc'}], config: {rootfs: CONFIG.scsi0, mp0}})
+const failedTest: RecordedTest = {
+  ...WEB,
+  result: 'failed',
+  reason: 'bad checksum',
+  testedAt: hoursAgo(2),
+  backup: backup(),
+}
+const olderBooted: RecordedTest = {...failedTest, result: 'booted', testedAt: hoursAgo(1), backup: backup(34)}
 const noJob = {jobs: [], backups: []}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
@@ -135,6 +144,15 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['never, with a short retention', 'warning', {nas: {type: 'pbs'}, otherTasks: [task(900)]}],
     ['no longer', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(800), backup(900, {verified: true})]}],
   ],
+  'test-failed': [
+    ['the newest backup', 'problem', {options: {tests: [failedTest]}}],
+    ['an older backup booted afterwards', 'problem', {options: {tests: [olderBooted, failedTest]}}],
+    [
+      'a manual backup of an excluded guest',
+      'problem',
+      {guests: [{}], jobs: [{exclude: [100]}], options: {isSelection: true, tests: [failedTest]}},
+    ],
+  ],
   'backup-shrank': [
     ['to 40%', 'warning', {backups: [backup(10, {sizeBytes: 4e8}), backup(34)]}],
     ['to 1%', 'problem', {backups: [backup(10, {sizeBytes: 1e7}), backup(34)]}],
@@ -189,6 +207,8 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
 
 const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
+  'a failed test of an older backup': {options: {tests: [{...failedTest, backup: backup(34)}]}},
+  'a backup that booted in its second test': {options: {tests: [{...olderBooted, backup: backup()}, failedTest]}},
   'a weekly job': {jobs: [{schedule: 'sun 02:00'}], runs: [task(154)], backups: [backup(154)]},
   'a job that was due five minutes ago': {jobs: [{schedule: '11:55'}], runs: [task(24)], backups: [backup(24)]},
   'a schedule that was moved after the last run': {jobs: [{schedule: '04:00'}]},
@@ -222,6 +242,21 @@ const HEALTHY: Record<string, Case> = {
   'a job for hidden guests': {jobs: [{vmids: [100, 999]}], cluster: {seesAllGuests: false}},
   'an empty job outside the selection': {jobs: [{}, {id: 'lab', pool: 'lab'}], options: {isSelection: true}},
 }
+
+describe('the last test in the backup audit', () => {
+  const lastTest = (scenario: Scenario) => audit({...scenario, options: {tests: [olderBooted]}}).guests[0]?.lastTest
+
+  it('keeps a test result after the guest is renamed or the backup is pruned', () => {
+    expect(lastTest({guests: [{name: 'www'}]})).to.include({result: 'booted', ageSeconds: 3600})
+    expect(lastTest({backups: [backup()]})).to.include({result: 'booted'})
+  })
+
+  it('does not pass a test result on to a new guest with the same VMID', () => {
+    expect(lastTest({backups: [], foreign: [backup(34)]})).to.equal(undefined)
+    expect(lastTest({backups: [], otherTasks: [created]})).to.equal(undefined)
+    expect(lastTest({backups: [], guests: [{name: 'mail'}]})).to.equal(undefined)
+  })
+})
 
 describe('the rules of the backup audit', () => {
   for (const code of AUDIT_CODES) {

@@ -3,6 +3,7 @@ import {Result} from 'neverthrow'
 import {auditView} from '../../../cli/audit/text.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
+import {lastTests} from '../../../cli/restore-test/history.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import type {AuditReport} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
@@ -51,7 +52,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
 
   async run(): Promise<AuditReport> {
     const {argv, flags} = await this.parse(BackupAudit)
-    const {auditIgnore = []} = await this.settings()
+    const {auditIgnore = [], endpoints} = await this.settings()
     const ignore = this.unwrap(Result.combine((flags.ignore ?? []).map(parseIgnoreRule)))
     const vmids = await this.chosenVmids(argv as string[], flags.selector ?? [], flags.templates)
     const service = await this.use(BackupAuditService)
@@ -61,6 +62,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
         ignore: [...auditIgnore, ...ignore],
         templates: flags.templates,
+        tests: lastTests(this.environment, endpoints),
         signal: this.signal,
         onProgress: (done, total) => this.progress.update('audit the backups', done / total),
       }),

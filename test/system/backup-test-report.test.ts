@@ -62,6 +62,13 @@ describe('the report of a backup test in Chromium', function () {
     })
   }
 
+  it('enlarges a screenshot in the report on a click', async () => {
+    const page = await browser.newPage({viewport: DESKTOP})
+    await page.setContent(reportHtml(TESTS, {cluster: 'home', now: 0}))
+    await page.click('img')
+    expect(await page.evaluate('document.images[0].width')).to.be.above(900)
+  })
+
   it('forbids scripts in the report, even if one were injected', async () => {
     const page = await browser.newPage()
     await page.setContent(`${reportHtml([], {cluster: 'home', now: 0})}<script>document.title = 'ran'</script>`)

@@ -54,6 +54,9 @@ dt {
   color: var(--muted);
   font-size: 0.85rem;
 }
+.date {
+  white-space: nowrap;
+}
 .booted {
   --tone: var(--good);
 }
@@ -149,11 +152,29 @@ pre {
 }
 .screen {
   width: 40%;
+}
+article:has(:checked) {
+  flex-direction: column;
+  align-items: stretch;
+}
+.screen:has(:checked) {
+  width: 100%;
+}
+.enlarge {
+  display: flex;
+  justify-content: end;
+  gap: 0.4rem;
+  margin-top: 0.3rem;
+}
+img,
+pre {
   border-radius: 6px;
   background: #000;
 }
 img {
-  max-height: 24rem;
+  display: block;
+  width: 100%;
+  max-height: 50rem;
   object-fit: contain;
 }
 pre {
@@ -174,6 +195,11 @@ pre {
   }
   .notes {
     display: block;
+  }
+}
+@media print, (max-width: 48rem) {
+  .enlarge {
+    display: none;
   }
 }
 @media print {

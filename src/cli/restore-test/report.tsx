@@ -47,7 +47,7 @@ export function reportHtml(tests: readonly BackupTest[], {cluster, now}: ReportC
       <body>
         <header>
           <p class="quiet">
-            Backup test of <b>{printable(cluster)}</b> · {utcTime(now)}
+            Backup test of <b>{printable(cluster)}</b> · <span class="date">{utcTime(now)}</span>
           </p>
           <h1>{headline}</h1>
           <ul class="totals">
@@ -162,7 +162,14 @@ function Screen({test}: TestProps) {
   const {consoleText = '', screenshot} = test
   if (screenshot !== undefined) {
     const source = `data:image/png;base64,${Buffer.from(screenshot).toString('base64')}`
-    return <img class="screen" src={source} alt={`The screen of ${printable(nameOf(test))} at the end of the test`} />
+    return (
+      <label class="screen">
+        <img src={source} alt={`The screen of ${printable(nameOf(test))} at the end of the test`} />
+        <small class="enlarge">
+          <input type="checkbox" /> Enlarge
+        </small>
+      </label>
+    )
   }
 
   const text = consoleText.trim().slice(-CONSOLE_CHARACTERS).split('\n').slice(-CONSOLE_LINES).join('\n')

@@ -8,9 +8,15 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {chromium, type Browser, type BrowserContextOptions, type Page} from 'playwright-core'
 
+import type {TestGuest} from '../../src/autopilot/catalog/restorer.js'
+import {saveScreenshot} from '../../src/autopilot/restore-tests/screenshots.js'
+import type {RunningTest} from '../../src/autopilot/restore-tests/trial.js'
 import {loadSqlite} from '../../src/autopilot/state/sqlite.js'
 import {Database} from '../../src/autopilot/state/database.js'
 import {Messages} from '../../src/autopilot/state/messages.js'
+import {AutopilotState} from '../../src/autopilot/state/state.js'
+import {DAY_MS} from '../../src/domain/time/duration.js'
+import {expectUsable} from '../helpers/browser.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {recordPast} from '../helpers/recorded-past.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
@@ -66,6 +72,22 @@ const PAST = [
   ...['internet connection', 'Proxmox VE API', 'cluster quorum'].map((name) => ({name})),
 ] as const
 
+/** Records weekly restore tests of `git`, each with a screenshot. */
+async function recordRestoreTests(database: Database, stateFolder: string): Promise<void> {
+  const png: Uint8Array = fs.readFileSync(path.join(ROOT, 'docs/images/terminal.png'))
+  for (let weeks = 12; weeks > 0; weeks--) {
+    const time = Date.now() - weeks * 7 * DAY_MS
+    const run = `${time}-test`
+    const state = new AutopilotState(database, () => time, process.pid)
+    state.addRun(run, 'restore-test', ['git'])
+    state.startStep(run, 'git')._unsafeUnwrap()
+    const trial = {autopilot: {installation: {stateFolder}}, run, service: {name: 'git'}, signal: {aborted: false}}
+    await saveScreenshot(trial as RunningTest, {screenshot: async () => png} as TestGuest)
+    state.endStep(run, 'git', 'ok', {seconds: 200 - 10 * weeks, checks: ['systemd']})
+    state.endRun(run)
+  }
+}
+
 /** The built program with a browser of its own. */
 describe('dashboard', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dashboard-'))
@@ -95,6 +117,7 @@ describe('dashboard', () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
     const database = Database.open(path.join(home, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
     recordPast(database, PAST, Date.now())
+    await recordRestoreTests(database, path.join(home, 'state/autopilot'))
     const text = 'git: down: https://git.lan answered 502'
     const messages = new Messages(database, Date.now, process.pid)
     messages.add(
@@ -197,6 +220,16 @@ describe('dashboard', () => {
     // A healthy overview has no findings above the table.
     const issues = (await page.locator('main > div').first().boundingBox())!
     expect(table.y - issues.height + 8 * row.height).to.be.below(PHONE.height)
+    await page.context().close()
+  })
+
+  it('shows the screenshot and the durations of restore tests', async () => {
+    const page = await visit({viewport: PHONE})
+    await page.goto(`${page.url()}services/git`)
+    await page.waitForSelector('.restore-history .uplot')
+    expect(await page.textContent('.restore-history output')).to.equal('at most 3m 10s')
+    expect(await page.evaluate('document.querySelector(".screenshot img").naturalWidth')).to.be.above(0)
+    await expectUsable(page)
     await page.context().close()
   })
 

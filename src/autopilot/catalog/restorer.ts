@@ -261,5 +261,7 @@ export interface TestGuest {
   watch(signal: AbortSignal): Async<string>
   /** Runs a shell script in the guest, and returns its output. */
   execute(script: string): Async<string>
+  /** Returns the guest's screen as a PNG file, or undefined if it cannot be captured. */
+  screenshot?(): Promise<Uint8Array | undefined>
   delete(): Async<void>
 }

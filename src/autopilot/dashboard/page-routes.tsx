@@ -1,7 +1,9 @@
+import fs from 'node:fs'
 import os from 'node:os'
 import type {Hono} from 'hono'
 
 import type {Autopilot} from '../autopilot.js'
+import {lastScreenshot} from '../restore-tests/screenshots.js'
 import type {Pages} from './actions.js'
 import type {DataSources} from './api.js'
 import {openFindings} from './components/findings.js'
@@ -63,6 +65,12 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
         clock={clock()}
       />,
     )
+  })
+
+  app.get('/services/:name/screenshot', (c) => {
+    const screenshot = lastScreenshot(autopilot, c.req.param('name'))
+    if (screenshot === undefined || site.access.isReadOnly) return c.notFound()
+    return c.body(fs.readFileSync(screenshot.file), 200, {'Content-Type': 'image/png'})
   })
 
   app.get('/backups', async (c) =>

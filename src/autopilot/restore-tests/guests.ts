@@ -10,6 +10,7 @@ import {insideCheck} from '../checks/probe.js'
 import {NO_SYSTEMD, systemCheck} from '../checks/systemd.js'
 import {isShellRefused} from '../programs/guest-programs.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
+import {saveScreenshot} from './screenshots.js'
 import {inPhase, type RunningTest} from './trial.js'
 
 const BOOT_MS = 600_000
@@ -32,6 +33,7 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<reado
 
     const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
     const tested = await bootAndCheck(trial, guest, baseline)
+    await saveScreenshot(trial, guest)
     if (keep || signal.aborted) return tested
     await autopilot.timing.sleep(delayMs, signal)
     const deleted = await guest.delete()

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
+import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result} from 'neverthrow'
@@ -11,6 +12,7 @@ import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
+import {lastScreenshot} from '../../../src/autopilot/restore-tests/screenshots.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import type {Target} from '../../../src/autopilot/settings/target.js'
 import type {Database} from '../../../src/autopilot/state/database.js'
@@ -45,6 +47,7 @@ describe('restore tests', () => {
   let did: string[]
   let fileList: FileEntry[]
   let folder: string
+  let stateFolder: string
   let reported: string[]
   let restoreTests: Partial<AutopilotSettings['restoreTests']>
   let monitored: AutopilotSettings['monitoring']['services']
@@ -67,7 +70,9 @@ describe('restore tests', () => {
     replaced = {}
     phases = []
     original = {failedUnits: []}
+    stateFolder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-state-'))
   })
+  afterEach(() => fs.rmSync(stateFolder, {recursive: true}))
 
   const takes = (seconds: number, what: string): Async<void> => {
     did.push(what)
@@ -118,9 +123,12 @@ describe('restore tests', () => {
     }
     const programs = new Programs(process.env)
     return new RestoreTests(
-      new StubAutopilot({database, drivers: Drivers, programs, settings, state, timing: clock}).with(Outbox, {
-        queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
-      }),
+      new StubAutopilot({database, drivers: Drivers, programs, settings, state, stateFolder, timing: clock}).with(
+        Outbox,
+        {
+          queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
+        },
+      ),
     )
   }
 
@@ -136,6 +144,28 @@ describe('restore tests', () => {
     expect(phases).to.deep.equal({restore: 30, isolate: 1, start: 2, boot: 0, check: 0})
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'delete 900'])
     expect(reported).to.deep.equal(['restore_test_success: db-1 works after 33s'])
+  })
+
+  it('a guest test replaces the screenshot before it deletes its guest, even if it fails', async () => {
+    const saved = () => lastScreenshot(new StubAutopilot({database, state, stateFolder}), 'db')?.file
+    replaced = {screenshot: async () => Buffer.from('login')}
+    await test()
+    const first = saved()!
+    inside = () => err(failure('task-failed', 'no answer'))
+    replaced = {screenshot: async () => Buffer.from(guests.has(900) ? 'panic' : 'deleted')}
+    expect(await test()).to.include({kind: 'check-failed'})
+    expect(fs.readFileSync(saved()!, 'utf8')).to.equal('panic')
+    expect(fs.existsSync(first)).to.equal(false)
+    replaced = {}
+    await test()
+    expect(saved()).to.equal(undefined)
+  })
+
+  it('a guest test passes with a warning if its screenshot cannot be saved', async () => {
+    fs.writeFileSync(path.join(stateFolder, 'screenshots'), '')
+    replaced = {screenshot: async () => Buffer.from('login')}
+    expect(await test()).to.include.keys('checks', 'warnings')
+    expect(guests.size).to.equal(0)
   })
 
   it('a guest test stops at the first phase that fails', async () => {

@@ -66,6 +66,9 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'POST /api/v1/runs': 'act',
   'POST /runs': 'act',
   'POST /services/:name/do/:action': 'act',
+
+  // The screen of a restored guest can show the contents of its backup.
+  'GET /services/:name/screenshot': 'act',
 })
 
 export function hasScope({scope}: Pick<Token, 'scope'>, required: Scope): boolean {

@@ -1,12 +1,34 @@
 import uPlot from 'uplot'
+import {formatDuration} from '../../../domain/time/duration.js'
 
 interface ServiceResponse {
   readonly history: {readonly responses: readonly {readonly time: number; readonly responseMs: number}[]}
+  readonly restoreTimes: readonly {readonly time: number; readonly seconds: number}[]
+}
+
+interface Series {
+  dataOf(service: ServiceResponse): uPlot.AlignedData
+  format(value: number): string
+  readonly hasPoints: boolean
+  readonly axis: uPlot.Axis
+}
+
+const RESPONSES: Series = {
+  dataOf: ({history}) => withGaps(history.responses),
+  format: (ms) => `${ms} ms`,
+  hasPoints: false,
+  axis: {size: 56},
+}
+const RESTORES: Series = {
+  dataOf: ({restoreTimes}) => [restoreTimes.map(({time}) => time / 1000), restoreTimes.map(({seconds}) => seconds)],
+  format: formatDuration,
+  hasPoints: true,
+  axis: {size: 64, incrs: [1, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 86_400]},
 }
 
 const HEIGHT = 200
 
-/** Draws and updates the interactive response time charts of a page. */
+/** Draws and updates the interactive charts of a page. */
 export class Charts {
   readonly #drawn = new WeakMap<Element, uPlot>()
 
@@ -21,9 +43,11 @@ export class Charts {
   private async refresh(container: HTMLElement): Promise<void> {
     const response = await fetch(container.dataset['chart'] ?? '').catch(() => undefined)
     if (response?.ok !== true) return
-    const data = withGaps(((await response.json()) as ServiceResponse).history.responses)
+    const series = container.dataset['series'] === 'restores' ? RESTORES : RESPONSES
+    const data = series.dataOf((await response.json()) as ServiceResponse)
     const known = this.#drawn.get(container)
-    if (known === undefined) this.#drawn.set(container, draw(container, data, container.dataset['zone'] ?? 'UTC'))
+    if (known === undefined)
+      this.#drawn.set(container, draw(container, series, data, container.dataset['zone'] ?? 'UTC'))
     else known.setData(data)
   }
 }
@@ -51,7 +75,7 @@ function withGaps(responses: ServiceResponse['history']['responses']): uPlot.Ali
 
 const DAY_SECONDS = 86_400
 
-function draw(container: HTMLElement, data: uPlot.AlignedData, timeZone: string): uPlot {
+function draw(container: HTMLElement, series: Series, data: uPlot.AlignedData, timeZone: string): uPlot {
   const css = (name: string) => () => getComputedStyle(container).getPropertyValue(name)
   const clock = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', {timeZone, ...options})
   const [day, hour] = [clock({day: 'numeric', month: 'short'}), clock({hour: '2-digit', minute: '2-digit'})]
@@ -71,7 +95,7 @@ function draw(container: HTMLElement, data: uPlot.AlignedData, timeZone: string)
       height: HEIGHT,
       tzDate: (time) => uPlot.tzDate(new Date(time * 1000), timeZone),
       legend: {show: false},
-      padding: [8, 0, 0, 0],
+      padding: [8, series.hasPoints ? 20 : 0, 0, 0],
       cursor: {y: false, points: {size: 7}},
       hooks: {
         setCursor: [
@@ -80,7 +104,7 @@ function draw(container: HTMLElement, data: uPlot.AlignedData, timeZone: string)
             const text =
               time === undefined || typeof value !== 'number'
                 ? summary
-                : `${dateAndTime.format(time * 1000)}: ${value} ms`
+                : `${dateAndTime.format(time * 1000)}: ${series.format(value)}`
             if (output) output.textContent = text
           },
         ],
@@ -97,9 +121,9 @@ function draw(container: HTMLElement, data: uPlot.AlignedData, timeZone: string)
               return step >= DAY_SECONDS || text === '00:00' ? day.format(time * 1000) : text
             }),
         },
-        {...axis, size: 56, values: (_, values) => values.map((value) => `${value} ms`)},
+        {...axis, ...series.axis, values: (_, values) => values.map((value) => series.format(value))},
       ],
-      series: [{}, {stroke: css('--accent'), fill: css('--accent-soft'), width: 1.5, points: {show: false}}],
+      series: [{}, {stroke: css('--accent'), fill: css('--accent-soft'), width: 1.5, points: {show: series.hasPoints}}],
     },
     data,
     container,

@@ -6,6 +6,7 @@ import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
 import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../runs/history.js'
+import {lastScreenshot} from '../../restore-tests/screenshots.js'
 import {Transfers} from '../../runs/transfers.js'
 import type {TransferStatus} from '../../settings/transfer.js'
 import {currentHealth} from '../../monitoring/current-health.js'
@@ -77,6 +78,10 @@ export interface ServiceDetails extends ServiceRow {
   readonly backups: readonly BackupRow[]
   readonly runs: readonly (StepRow & Pick<RunRow, 'kind' | 'run'>)[]
   readonly history: ServiceHistory
+  /** The passed restore tests of the last year, oldest first. `time` is in ms since 1970. */
+  readonly restoreTimes: readonly {readonly time: number; readonly seconds: number}[]
+  /** The run of the last restore test, if it took a screenshot. */
+  readonly screenshotRun?: string
   /**
    * Set if the service's alerts are muted. Holds the end of the mute as an ISO 8601 time, or an empty string for "until
    * the service is healthy again".
@@ -99,6 +104,8 @@ export interface ScheduledJob {
 
 const MAX_RUNS = 50
 const SERVICE_RUNS = 5
+const RESTORE_HISTORY_MS = 365 * DAY_MS
+const MAX_RESTORE_TESTS = 400
 /** Number of individual health checks in the chart: three hours at the default interval. */
 const LAST_CHECKS = 180
 const RESPONSE_STEP_MS = 5 * MINUTE_MS
@@ -183,6 +190,8 @@ export class Facts {
         ...defined({heldBy}),
       })),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
+      restoreTimes: this.restoreTimes(name),
+      ...defined({screenshotRun: lastScreenshot(this.autopilot, name)?.run}),
       history: {
         range,
         from: new Date(from).toISOString(),
@@ -192,6 +201,16 @@ export class Facts {
         last: responses.length === 0 ? [] : health.checks(name, LAST_CHECKS),
       },
     })
+  }
+
+  private restoreTimes(service: string): ServiceDetails['restoreTimes'] {
+    const {state, timing} = this.autopilot
+    return state
+      .stepsOf(service, MAX_RESTORE_TESTS, ['restore-test'])
+      .filter(({outcome}) => outcome === 'ok')
+      .map(({result, startedAt = 0}) => ({time: startedAt, seconds: Number(result?.['seconds'])}))
+      .filter(({seconds, time}) => Number.isFinite(seconds) && time >= timing.now() - RESTORE_HISTORY_MS)
+      .sort((a, b) => a.time - b.time)
   }
 
   /** Returns the next run of each scheduled job, the earliest first. */

@@ -11,6 +11,7 @@ import {HealthHistory} from '../components/health-history.js'
 import {Ago, percent, State, stepState} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl} from '../components/links.js'
+import {RestoreHistory} from '../components/restore-history.js'
 import {
   BackupState,
   CopyState,
@@ -80,6 +81,7 @@ export function ServicePage(props: ServiceProps) {
         <BackupGaps service={service} />
         <BackupList service={service} hasFiles={hasFiles} clock={clock} />
       </section>
+      <RestoreHistory service={service} clock={clock} />
       {(health !== undefined || history.checks.length > 0) && <HealthHistory service={service} clock={clock} />}
       <RecentRuns service={service} clock={clock} />
     </Page>

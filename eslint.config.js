@@ -57,7 +57,7 @@ const io = (why) => ({names: [...files, 'node:readline'], why})
 
 /** For each layer: the lower layers that it may import, and the packages that it must not import. */
 const LAYERS = {
-  autopilot: {imports: ['services', 'repositories', 'domain'], not: [slow, screen, oclif, client]},
+  autopilot: {imports: ['services', 'repositories', 'config/process', 'domain'], not: [slow, screen, oclif, client]},
   cli: {imports: ['services', 'repositories', 'proxmox', 'config', 'schema', 'domain'], not: [slow]},
   commands: {
     imports: ['cli', 'services', 'domain'],
@@ -156,7 +156,7 @@ const AUTOPILOT_RULES = {
   dashboard: {imports: ['domain'], not: LAYERS.autopilot.not},
   file: {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not},
   settings: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('Settings are plain values and do no I/O.')]},
-  state: {imports: ['domain'], not: LAYERS.autopilot.not},
+  state: {imports: ['config/process', 'domain'], not: LAYERS.autopilot.not},
 }
 
 const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) => {

@@ -7,7 +7,7 @@ import type {Installation} from '../autopilot.js'
 import {Transfer, type OpenPass} from '../programs/progress.js'
 import type {TransferLabel, TransferStatus} from '../settings/transfer.js'
 import {parseList} from '../state/database.js'
-import {isAlive} from '../../config/process-identity.js'
+import {isAlive} from '../../config/process/identity.js'
 
 const SAMPLE_MS = 1000
 /**

@@ -3,7 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Async} from '../catalog/payload.js'
 import type {Programs} from '../programs/program.js'
-import {isAlive} from '../../config/process-identity.js'
+import {isAlive} from '../../config/process/identity.js'
 import type {AutopilotState} from '../state/state.js'
 import {tryFiles} from './unpack.js'
 

@@ -4,7 +4,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {parseJson, type Database} from './database.js'
-import {processIdentity, isAlive} from '../../config/process-identity.js'
+import {processIdentity, isAlive} from '../../config/process/identity.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
 
 /** Where a running daemon serves its dashboard. */

@@ -8,7 +8,7 @@ import {
 } from '../settings/notification.js'
 import {defined} from '../../domain/defined.js'
 import {parseList, type Database, type Row} from './database.js'
-import {processIdentity, isAlive} from '../../config/process-identity.js'
+import {processIdentity, isAlive} from '../../config/process/identity.js'
 
 export interface StoredNotification extends Notification {
   readonly channel: string

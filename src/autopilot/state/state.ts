@@ -7,7 +7,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
-import {processIdentity, isAlive} from '../../config/process-identity.js'
+import {processIdentity, isAlive} from '../../config/process/identity.js'
 import {Messages} from './messages.js'
 
 /** The part of a job run that handles one service or node, with its progress. */

@@ -4,7 +4,7 @@ import path from 'node:path'
 import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
 
-import {processIdentity} from '../../../src/config/process-identity.js'
+import {processIdentity} from '../../../src/config/process/identity.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'

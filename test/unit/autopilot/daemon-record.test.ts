@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
-import {processIdentity} from '../../../src/config/process-identity.js'
+import {processIdentity} from '../../../src/config/process/identity.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
 /** Above the highest process ID that Linux can assign. */

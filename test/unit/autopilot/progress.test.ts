@@ -15,7 +15,7 @@ import {countOutput, pipedBytes} from '../../../src/autopilot/programs/stall.js'
 import {drain} from '../../../src/autopilot/programs/streams.js'
 import {Transfers} from '../../../src/autopilot/runs/transfers.js'
 import {transferText, type TransferStatus} from '../../../src/autopilot/settings/transfer.js'
-import {processIdentity} from '../../../src/config/process-identity.js'
+import {processIdentity} from '../../../src/config/process/identity.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 const MIB = 2 ** 20

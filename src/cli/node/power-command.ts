@@ -5,7 +5,7 @@ import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
 import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import {nodeArgument, nodeOf, type NodeArgument} from './argument.js'
-import {journalsOf} from '../../config/drain-journals.js'
+import {journalsOf} from '../../config/state/drain-journals.js'
 
 export const nodeOffFlags = {
   ...waitFlags,

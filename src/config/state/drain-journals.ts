@@ -1,14 +1,15 @@
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {ok, type Result} from 'neverthrow'
+import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 
-import type {SavedDrainPlan} from '../domain/migration/drain.js'
-import type {DrainJournal} from '../domain/migration/journal.js'
-import {fail, type Failure} from '../domain/failure.js'
-import {stateFolder, type AppEnvironment} from './locations.js'
-import {replaceFile} from './replace-file.js'
+import type {SavedDrainPlan} from '../../domain/migration/drain.js'
+import type {DrainJournal} from '../../domain/migration/journal.js'
+import type {Failure} from '../../domain/failure.js'
+import {stateFolder, type AppEnvironment} from '../locations.js'
+import {replaceFile} from '../replace-file.js'
+import {readChecked, writing} from './state-file.js'
 
 const who = {
   vmid: z.int(),
@@ -98,40 +99,4 @@ export function readDrainPlan(file: string): Result<SavedDrainPlan | undefined, 
 export function writeDrainPlan(file: string, saved: SavedDrainPlan, unique: string): Result<void, Failure> {
   const checked = plan.parse(saved)
   return writing(file, () => replaceFile(file, `${JSON.stringify(checked, undefined, 2)}\n`, unique))
-}
-
-function readChecked<T>(file: string, schema: z.ZodMiniType<T>): Result<T | undefined, Failure> {
-  let text: string
-  try {
-    text = fs.readFileSync(file, 'utf8')
-  } catch (error) {
-    const {code = 'unknown error'} = error as NodeJS.ErrnoException
-    return code === 'ENOENT' ? ok(undefined) : fail('unexpected', `cannot read ${file} (${code})`)
-  }
-
-  const checked = schema.safeParse(jsonOf(text))
-  if (checked.success) return ok(checked.data)
-  const [issue] = checked.error.issues
-  const place = (issue?.path ?? []).join('.')
-  return fail('config-invalid', `invalid content in ${file}${place === '' ? '' : ` at ${place}`}`, {
-    hint: 'The file was edited, or written by another version',
-    details: {file},
-  })
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
-function writing(file: string, write: () => void): Result<void, Failure> {
-  try {
-    return ok(write())
-  } catch (error) {
-    const {code = 'unknown error'} = error as NodeJS.ErrnoException
-    return fail('unexpected', `cannot write ${file} (${code})`, {hint: 'Check the folder and its permissions'})
-  }
 }

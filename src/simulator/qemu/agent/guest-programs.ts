@@ -33,6 +33,7 @@ export function runProgram(guest: GuestRecord, command: readonly string[], input
 
     case 'sh': {
       const [, script = '', sought = ''] = words
+      if (/^[\w/ -]+$/.test(script)) return runProgram(guest, script.trim().split(/ +/), input)
       const isMissing = script.startsWith('command -v "$0"') && 'error' in runProgram(guest, [sought], undefined)
       return isMissing ? {exitcode: 127} : {}
     }

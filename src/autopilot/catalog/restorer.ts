@@ -248,6 +248,8 @@ export interface TestGuest {
   readonly label: string
   /** The config keys of the host devices, disks and folders that were left out of the test guest. */
   readonly lacks?: readonly string[]
+  /** Commands run in a container even if its init hangs, so only `watch` proves that it has booted. */
+  readonly isContainer?: true
   /**
    * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its
    * own.
@@ -255,8 +257,8 @@ export interface TestGuest {
   isolate(): Async<void>
   start(): Async<void>
   /**
-   * Checks from the outside that a test guest boots, for when commands cannot be run inside it. Returns a description
-   * of the activity that was observed.
+   * Waits for evidence that the test guest has booted, and describes it. Used for containers, and for VMs in which
+   * commands cannot be run.
    */
   watch(signal: AbortSignal): Async<string>
   /** Runs a shell script in the guest, and returns its output. */

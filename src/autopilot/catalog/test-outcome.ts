@@ -1,4 +1,5 @@
 import type {Failure} from '../../domain/failure.js'
+import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {isUnreachableFailure} from '../settings/run.js'
 import type {AutopilotState, ServiceStep} from '../state/state.js'
 
@@ -8,31 +9,6 @@ import type {AutopilotState, ServiceStep} from '../state/state.js'
 /** The reason code that marks the error of a restore test as "could not run" rather than "failed". */
 const NOT_TESTABLE = 'not-testable'
 export const NOT_TESTABLE_PREFIX = 'not testable: '
-
-/**
- * Failure kinds caused by credentials, the cluster or this machine. If a restore test fails with one of these, that
- * says nothing about the backup.
- */
-const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
-  'authentication',
-  'certificate-changed',
-  'certificate-untrusted',
-  'command-not-found',
-  'config-invalid',
-  'interrupted',
-  'locked',
-  'no-capacity',
-  'no-quorum',
-  'node-offline',
-  'not-supported',
-  'outcome-unknown',
-  'permission',
-  'protocol-error',
-  'terminated',
-  'timeout',
-  'unreachable',
-  'vmid-conflict',
-])
 
 /**
  * Marks a restore test failure as "could not test", as opposed to "bad backup". An unreachable-host failure is returned

@@ -62,46 +62,21 @@ export class GuestPrograms extends Service {
     })
   }
 
-  /** Checks whether a node can be reached through SSH, which is needed to run programs in containers. */
-  async checkNodes(): Promise<Result<void, Failure>> {
+  /** Runs a command as root on a node over SSH, and returns its output. */
+  onNode(node: string, words: NodeCommand): ResultAsync<string, Failure> {
     const {programs, ssh} = this.access
-    const listed = await this.cluster.resources('node')
-    if (listed.isErr()) return err(listed.error)
-    const failures: Failure[] = []
-    for (const {node} of listed.value.nodes) {
-      const target = await new NodeSshService(this.pve, ssh).target(node)
-      const reached = await target.asyncAndThen(
-        (found) => new ResultAsync(programs.run(asRoot(found, nodeCommand('ping')))),
-      )
-      if (reached.isOk()) return ok(undefined)
-      failures.push(reached.error)
-    }
-
-    const [first] = failures
-    return first === undefined ? ok(undefined) : err(first)
+    return new NodeSshService(this.pve, ssh)
+      .target(node)
+      .andThen((target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: MAX_BYTES})))
   }
 
   private async inContainer(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
-    const {node, vmid} = guest
-    const {programs, ssh} = this.access
-    const target = await new NodeSshService(this.pve, ssh).target(node)
-    if (target.isErr()) return err(target.error)
-    const program = asRoot(target.value, nodeCommand('runInContainer', vmid, ...words))
-    const result = await programs.run(program, {mostBytes: MAX_BYTES})
+    const result = await this.onNode(guest.node, nodeCommand('runInContainer', guest.vmid, ...words))
     if (result.isOk() || result.error.kind !== 'unreachable') return result
     // If the container is stopped, `pct` exits with the same code that ssh uses for a failed connection.
     const status = await this.guests.status(guest).unwrapOr(undefined)
     return status === 'stopped' ? err(containerNotRunning({...guest, status})) : result
   }
-}
-
-/**
- * True if the guest agent responded but cannot run a shell: guest-exec is disabled on Rocky Linux, and Windows and
- * Talos have no `sh`.
- */
-export function isShellRefused({details, message}: Failure): boolean {
-  const reasons: readonly unknown[] = ['agent-command-disabled', 'no-such-program', 'program-not-executable']
-  return reasons.includes(details?.['reason']) || /Failed to execute (?:child process|helper program)/.test(message)
 }
 
 /** Returns a program that runs as root on a node. */

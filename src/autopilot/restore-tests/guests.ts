@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {isShellRefused} from '../../domain/shell/shell-refused.js'
 import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../catalog/restorer.js'
@@ -8,7 +9,6 @@ import {isNotTestable, notTestable, testHistory} from '../catalog/test-outcome.j
 import type {InsideCheck} from '../checks/kind.js'
 import {insideCheck} from '../checks/probe.js'
 import {NO_SYSTEMD, systemCheck} from '../checks/systemd.js'
-import {isShellRefused} from '../programs/guest-programs.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import {saveScreenshot} from './screenshots.js'
 import {inPhase, type RunningTest} from './trial.js'
@@ -85,6 +85,7 @@ async function boot(
   {isForbidden, shell, silent}: OriginalGuestFacts,
 ): Promise<Result<string | undefined, Failure>> {
   if (silent !== undefined) return guest.watch(trial.signal)
+  if (guest.isContainer) return guest.watch(trial.signal).map(() => undefined)
   const respond = async (): Promise<Result<string | undefined, Failure>> => {
     const ran = await guest.execute('true')
     if (ran.isOk()) return ok(undefined)
@@ -99,7 +100,7 @@ async function boot(
   if (shell !== 'unknown') return booted
   return booted.mapErr((failed) =>
     isForbidden
-      ? withoutOriginal(failed)
+      ? withoutOriginal(failed, guest)
       : notTestable({
           ...failed,
           message: `${failed.message}. The backup may be fine, because the original guest does not answer either`,
@@ -148,7 +149,7 @@ async function runChecks(
     // guest.
     else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
     else if (output === NO_SYSTEMD) continue
-    else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed)
+    else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed, guest)
     else return err(failed)
   }
 
@@ -156,10 +157,18 @@ async function runChecks(
 }
 
 /**
- * Marks a failed restore test as inconclusive. The original VM may be just as broken as the restored one, but the
+ * Marks a failed restore test as inconclusive. The original guest may be just as broken as the restored one, but the
  * autopilot is not allowed to check that.
  */
-function withoutOriginal(failed: Failure): Failure {
+function withoutOriginal(failed: Failure, {isContainer}: TestGuest): Failure {
+  if (isContainer) {
+    return notTestable({
+      ...failed,
+      message: `${failed.message}. The original container may have the same fault, but the autopilot cannot check it`,
+      hint: 'Check whether the original container has the same fault. To let the autopilot do that, allow SSH as root to its node',
+    })
+  }
+
   return notTestable({
     ...failed,
     message: `${failed.message}. The original VM may have the same fault, but the autopilot is not allowed to check it`,

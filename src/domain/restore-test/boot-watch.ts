@@ -14,33 +14,41 @@ const LOGIN = /\blogin: *$/im
 const BOOT_FAILURE =
   /no bootable (?:device|option)|UEFI interactive shell|grub rescue>|kernel panic|emergency mode|you are in rescue mode|\(initramfs\)/i
 
-/** A started VM that has no guest agent, so it can only be observed from outside. */
-export interface WatchedVm {
-  /** True only if the VM is known to have stopped. */
+/** True if the configuration of a VM enables the guest agent. */
+export function hasAgent(config: Readonly<Record<string, unknown>>): boolean {
+  return /^1\b|\benabled=1\b/.test(String(config['agent'] ?? ''))
+}
+
+/** A guest that was just started. */
+export interface WatchedGuest {
+  /** Asks the guest itself. Returns evidence that it has booted, or a failure that makes waiting pointless. */
+  probe?(): PromiseLike<Result<string, Failure> | undefined>
+  /** True only if the guest is known to have stopped. */
   hasStopped(): PromiseLike<boolean>
   /** Returns the latest output of the serial console. */
   readConsole(): PromiseLike<string>
 }
 
 /**
- * Waits for a login prompt on a VM's serial console, and returns a description of the successful boot. Returns
- * undefined if no prompt appears within `WATCH_MINUTES` but the VM still runs. Fails with `check-failed` if the VM
- * stops or reports a boot error, or with `interrupted`.
+ * Waits for a login prompt on the serial console or a successful probe, and returns this evidence. Returns undefined
+ * if there is none in time. Fails with `check-failed` if the guest stops or reports a boot error, with the failure of
+ * the probe, or with `interrupted`.
  */
 export function watchBoot(
-  vm: WatchedVm,
+  guest: WatchedGuest,
   clock: Clock,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
+  limitMs = WATCH_MINUTES * 60_000,
 ): Promise<Result<string | undefined, Failure>> {
   async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
-    if (await vm.hasStopped()) return fail('check-failed', 'the VM stopped after it was started')
-    const text = await vm.readConsole()
+    if (await guest.hasStopped()) return fail('check-failed', 'the guest stopped after it was started')
+    const text = await guest.readConsole()
     const [problem] = BOOT_FAILURE.exec(text) ?? []
     if (problem !== undefined) return fail('check-failed', `the serial console of the VM shows "${problem}"`)
-    return LOGIN.test(text) ? ok('login on the serial console') : undefined
+    return LOGIN.test(text) ? ok('login on the serial console') : guest.probe?.()
   }
 
   const late = (why: 'interrupted' | 'timeout'): Result<undefined, Failure> =>
     why === 'interrupted' ? fail(why, why) : ok(undefined)
-  return until(poll, {clock, deadline: clock.now() + WATCH_MINUTES * 60_000, late, pauseMs: PAUSE_MS, signal})
+  return until(poll, {clock, deadline: clock.now() + limitMs, late, pauseMs: PAUSE_MS, signal})
 }

@@ -1,7 +1,8 @@
+import {parseBackupVolume} from '../backup/backup.js'
 import {asSavedValues} from '../backup/root-settings.js'
 import {readDisk} from '../device/disks.js'
 import type {GuestType} from '../guest.js'
-import {parsePropertyString} from '../text/property-string.js'
+import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -18,6 +19,8 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
  * this mapping, so the container needs it to access its files (see `create_vm` in pve-container).
  */
 const ID_MAP = 'lxc.idmap'
+/** Matches the guest options that an API token can restore but not remove. Removing them requires root@pam. */
+export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
 const DISK: Readonly<Record<GuestType, RegExp>> = {
   qemu: /^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/,
   lxc: /^(?:rootfs|mp\d+)$/,
@@ -61,6 +64,34 @@ export function passthroughKeys(type: GuestType, config: Config): string[] {
 export function virtualDeviceOverrides(type: GuestType, saved: Config): Record<string, string> {
   const replaced = passthroughKeys(type, saved).filter((key) => /^(?:usb|serial)\d+$/.test(key))
   return Object.fromEntries(replaced.map((key) => [key, key.startsWith('usb') ? 'spice' : 'socket']))
+}
+
+/**
+ * True if a restore test can boot the VM while its disks are still being restored (live restore). The backup must be on
+ * a Proxmox Backup Server, and the VM must not use host resources such as passed-through devices. Network cards do not
+ * count, because the restore disconnects them.
+ */
+export function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
+  const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
+  const others = Object.fromEntries(Object.entries(saved).filter(([key]) => !/^(?:net\d+|onboot)$/.test(key)))
+  return server === true && type === 'qemu' && connections(type, vmid, others).length === 0
+}
+
+/**
+ * Returns the restore options of a test container. Its console becomes a root shell, so that commands need no SSH. Its
+ * NICs do not use DHCP, which would delay the boot for minutes on a disconnected network.
+ */
+export function containerOverrides(saved: Config): Record<string, string> {
+  const options: Record<string, string> = {cmode: 'shell'}
+  for (const key of Object.keys(saved).filter((name) => /^net\d+$/.test(name))) {
+    const nic = new Map(parsePropertyString(String(saved[key])))
+    for (const family of ['ip', 'ip6']) if (/^(?:auto|dhcp)$/.test(nic.get(family) ?? '')) nic.set(family, 'manual')
+    nic.delete('hwaddr')
+    nic.set('link_down', '1')
+    options[key] = formatPropertyString(nic)
+  }
+
+  return options
 }
 
 function isLinkUp(nic: string): boolean {

@@ -1,3 +1,10 @@
+import type {Guest} from '../guest.js'
+import type {VmidSpan} from '../guest/vmid.js'
+import {isOnline} from './isolation.js'
+
+/** The VMIDs of `backup test`. They are far from those of real guests, and from the autopilot's default range. */
+export const TEST_VMIDS: VmidSpan = {first: 900_000, last: 999_999}
+
 /** The tag on every temporary guest that a restore test creates. A second tag holds the ID of the test run. */
 export const TEST_TAG = 'homelab-test'
 const RUN_TAG = 'run-'
@@ -24,4 +31,14 @@ export function testGuestTags(run: string): string[] {
  */
 export function testRunOf(tags: readonly string[]): string | undefined {
   return tags.includes(TEST_TAG) ? tags.find((tag) => tag.startsWith(RUN_TAG))?.slice(RUN_TAG.length) : undefined
+}
+
+/**
+ * True for the temporary guest of a restore test. Anybody could tag a real guest, so it must also be disconnected. A
+ * guest has no tags until its restore ends.
+ */
+export function isTestGuest({tags, vmid}: Guest, config: Readonly<Record<string, unknown>> | undefined): boolean {
+  if (config === undefined) return false
+  if (config['lock'] === 'create' && vmid >= TEST_VMIDS.first && vmid <= TEST_VMIDS.last) return true
+  return testRunOf(tags) !== undefined && !isOnline(config)
 }

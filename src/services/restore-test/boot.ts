@@ -1,22 +1,65 @@
-import type {Result} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {stripVTControlCharacters} from 'node:util'
+import {err, ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {ConsoleService} from '../shell/console.js'
+import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedGuest} from '../../domain/restore-test/boot-watch.js'
+import {INIT_STATE_SCRIPT, parseInitState} from '../../domain/restore-test/init-state.js'
+import {trimmedLines} from '../../domain/text/lines.js'
+import {formatDuration} from '../../domain/time/duration.js'
 import {Service} from '../service.js'
-import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../../domain/restore-test/boot-watch.js'
+import {AgentService} from '../shell/agent.js'
+import {ConsoleService} from '../shell/console.js'
 
-/** Watches the boot of VMs that have no guest agent, and so cannot be checked from inside. */
-export class AgentlessVms extends Service {
+const CONSOLE_LINES = 20
+
+/** Why the last probe found no evidence. */
+type Obstacle = Pick<Failure, 'hint' | 'message'>
+
+export interface Boot {
+  /** Fails with `check-failed` if the guest did not boot. After any other failure, that is unknown. */
+  readonly evidence: Result<string, Failure>
+  /** The last lines of a VM's serial console, or the state of a container's init. */
+  readonly consoleText: string
+}
+
+/** Collects evidence that a guest has booted. The status `running` is none: a VM without a bootable disk has it too. */
+export class BootService extends Service {
   /**
-   * Waits until a VM's serial console shows a login prompt, or until the VM has kept running for a few minutes. Returns
-   * a description of this evidence that it has booted.
+   * Waits for a VM's guest agent or login prompt, or for a container's init.
+   * @param execute runs a shell script in the container
    */
-  async watch(vm: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
+  async watch(
+    guest: Guest,
+    execute: (script: string) => Promise<Result<string, Failure>>,
+    signal: AbortSignal | undefined,
+    limitMs = WATCH_MINUTES * 60_000,
+  ): Promise<Boot> {
     const end = new AbortController()
     const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
-    const session = this.read(vm, screen, AbortSignal.any([signal, end.signal]))
-    const watched: WatchedVm = {
-      hasStopped: async () => (await this.guests.status(vm).unwrapOr('running')) !== 'running',
+    const isVm = guest.type === 'qemu'
+    const session = isVm ? this.read(guest, screen, end.signal) : undefined
+    let initState = ''
+    let obstacle: Obstacle | undefined
+
+    const askAgent: WatchedGuest['probe'] = async () => {
+      const answer = await this.pve.service(AgentService).ping(guest)
+      if (answer.isOk()) return ok('guest agent answers')
+      if (answer.error.kind === 'permission') obstacle = answer.error
+      return undefined
+    }
+    const askInit: WatchedGuest['probe'] = async () => {
+      const answer = await execute(INIT_STATE_SCRIPT)
+      obstacle = answer.isErr() ? answer.error : undefined
+      if (answer.isErr()) return answer.error.kind === 'not-supported' ? err(answer.error) : undefined
+      initState = answer.value
+      const {detail, state} = parseInitState(initState)
+      if (state === 'booted') return ok(detail)
+      obstacle = {message: detail}
+      return undefined
+    }
+    const watched: WatchedGuest = {
+      probe: isVm ? askAgent : askInit,
+      hasStopped: async () => (await this.guests.status(guest).unwrapOr('running')) === 'stopped',
       async readConsole() {
         const {text} = screen
         // Press Enter to make the VM print its login prompt again, in case the console was connected too late to see
@@ -26,8 +69,14 @@ export class AgentlessVms extends Service {
       },
     }
     try {
-      const seen = await watchBoot(watched, this.clock, signal)
-      return seen.map((sign) => sign ?? `runs for ${WATCH_MINUTES} minutes`)
+      const seen = await watchBoot(watched, this.clock, signal, limitMs)
+      const text = stripVTControlCharacters(isVm ? screen.text : initState.slice(-CONSOLE_LENGTH))
+      return {
+        evidence: seen.andThen((evidence) =>
+          evidence === undefined ? noEvidence(guest, limitMs, obstacle) : ok(evidence),
+        ),
+        consoleText: trimmedLines(text).slice(-CONSOLE_LINES).join('\n'),
+      }
     } finally {
       end.abort()
       await session
@@ -65,4 +114,17 @@ export class AgentlessVms extends Service {
       ),
     )
   }
+}
+
+function noEvidence({type}: Guest, limitMs: number, obstacle: Obstacle | undefined): Result<never, Failure> {
+  const missing =
+    type === 'qemu' ? 'no guest agent answered and no login prompt appeared' : 'init did not finish booting'
+  const advice =
+    type === 'qemu'
+      ? 'Install and enable the QEMU guest agent in the VM, or enable a login on its first serial port'
+      : 'Keep the test guest, and check in its console what init waits for'
+  const cause = obstacle === undefined ? '' : ` (${obstacle.message})`
+  return fail('timeout', `${missing} within ${formatDuration(limitMs / 1000)}${cause}`, {
+    hint: obstacle?.hint ?? advice,
+  })
 }

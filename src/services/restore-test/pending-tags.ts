@@ -1,9 +1,9 @@
-import {ok, safeTry} from 'neverthrow'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {guestLabel, parseTags, type Guest} from '../../domain/guest.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
-import type {Async} from '../../autopilot/catalog/payload.js'
+import type {Failure} from '../../domain/failure.js'
 
 const PREFIX = 'pending tags: '
 
@@ -20,7 +20,7 @@ export function pendingTags(tags: readonly string[]): Record<string, string> {
  * A new container cannot be tagged during its creation, so its tags are first saved in its notes. This turns them into
  * real tags, and returns the updated container. Fails if the API request fails.
  */
-export function applyPendingTags(pve: Pve, guest: Guest): Async<Guest> {
+export function applyPendingTags(pve: Pve, guest: Guest): ResultAsync<Guest, Failure> {
   return safeTry(async function* () {
     const notes = String((yield* pve.repository(GuestRepository).config(guest))['description'] ?? '')
     if (!notes.startsWith(PREFIX)) return ok(guest)

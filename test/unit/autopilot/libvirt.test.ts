@@ -9,7 +9,7 @@ import {convertDefinition} from '../../../src/autopilot/hypervisors/libvirt/new-
 import {allowsInternalSnapshot, rollbackLimitation} from '../../../src/autopilot/hypervisors/libvirt/snapshots.js'
 import {LibvirtHost} from '../../../src/autopilot/hypervisors/libvirt/virsh.js'
 import {parseDomain} from '../../../src/autopilot/hypervisors/libvirt/xml.js'
-import {isShellRefused} from '../../../src/autopilot/programs/guest-programs.js'
+import {isShellRefused} from '../../../src/domain/shell/shell-refused.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {drain, type Chunks} from '../../../src/autopilot/programs/streams.js'
 import {ARCHIVE_END, encodeHeader, padding} from '../../../src/autopilot/programs/tar-entries.js'

@@ -5,6 +5,8 @@ import type {Guest} from '../../../src/domain/guest.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import type {GuestAccess} from '../../../src/autopilot/programs/guest-programs.js'
 import {TestGuests} from '../../../src/services/restore-test/test-guests.js'
+import {inspectOriginal} from '../../../src/autopilot/hypervisors/proxmox/original.js'
+import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
 import {guestSandbox} from '../../../src/autopilot/hypervisors/proxmox/sandbox.js'
 import {archiveNameOf} from '../../../src/autopilot/hypervisors/proxmox/staging.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
@@ -33,6 +35,8 @@ const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> 
   ...more,
 })
 
+const access = {waitOptions: () => ({deadline: 9})}
+
 describe('test guests', () => {
   function setUp(configs: readonly object[] = [{}]) {
     const pve = new StubPve()
@@ -50,7 +54,6 @@ describe('test guests', () => {
     pve.stub(BackupInventoryService).find.callsFake((volume) => okAsync({node: 'a', volume} as never))
     pve.stub(BackupRepository).config.callsFake(() => okAsync(''))
     const agent = pve.stub(AgentService)
-    const access = {ssh: undefined, waitOptions: () => ({deadline: 9})} as unknown as GuestAccess
     const settings = {storage: 'nas', vmids: {first: 900, last: 909}}
     return {agent, did, guests: new TestGuests(pve, settings, access), pve}
   }
@@ -68,22 +71,29 @@ describe('test guests', () => {
     expect(found.map(({vmid}) => vmid)).to.deep.equal([900, 909])
   })
 
-  it('testing a container requires SSH to a node before anything is restored', async () => {
+  async function restoreAsTest(guests: TestGuests, volume: string) {
+    const plan = (await guests.plan({run: 'r1', name: 'db', volume}))._unsafeUnwrap()
+    return (await plan.restore())._unsafeUnwrap()
+  }
+
+  function restoreInSandbox(pve: StubPve) {
+    const settings = {...DEFAULTS, restoreTests: {...DEFAULTS.restoreTests, vmids: {first: 900, last: 909}}}
+    const autopilot = new StubAutopilot({settings, connect: async () => ok(pve)})
+    const data = {backup: {} as never, open: () => okAsync({native: {hypervisor: 'proxmox', ref: 'nas:backup/x'}})}
+    return guestSandbox({name: 'db', type: 'vm'} as never, autopilot).restore('r1', data, {failedUnits: []})
+  }
+
+  it('a test container falls back to SSH if its console rejects the login', async () => {
     const {pve} = setUp()
-    const nodes = ['a', 'b'].map((node) => ({node, online: true, ip: node, status: 'online'}))
-    pve.stub(Inventory).resources.callsFake(() => okAsync({nodes, storages: [], guests: []} as never))
-    pve.stub(Inventory).status.callsFake(() => okAsync({members: nodes} as never))
-    const check = async (reachable: readonly string[]) => {
-      const run = async ({host}: {host: {destination: string}}) =>
-        reachable.includes(host.destination) ? ok('') : err(failure('unreachable', host.destination))
-      const guests = new TestGuests(pve, {vmids: {first: 900, last: 909}}, {programs: {run}} as never)
-      return (await guests.checkSsh('run programs')).match(
-        () => 'ok',
-        ({message}) => message,
-      )
+    pve.stub(ContainerShellService).run.callsFake(() => errAsync(failure('not-supported', 'no tokens')))
+    const execute = (hasSsh: boolean) => {
+      const ssh = async (_node: string, words: readonly string[]) =>
+        hasSsh ? ok(words.join(' ')) : err(failure('unreachable', 'no route'))
+      const guests = new TestGuests(pve, {vmids: {first: 900, last: 909}}, {...access, ssh})
+      return guests.execute(guest(900, [], {type: 'lxc'}), 'id', 10_000)
     }
-    expect(await check(['root@b'])).to.equal('ok')
-    expect(await check([])).to.equal('SSH to the nodes is needed to run programs: root@a')
+    expect((await execute(true))._unsafeUnwrap()).to.equal('pct exec 900 -- /bin/sh -c id')
+    expect((await execute(false))._unsafeUnwrapErr().kind).to.equal('not-supported')
   })
 
   it('test guests are restored as clones that can be recognized and deleted', async () => {
@@ -91,11 +101,13 @@ describe('test guests', () => {
     const restore = pve.stub(BackupRestoreService)
     const made = {name: 'test-db', node: 'a', type: 'qemu', vmid: 900}
     restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply: () => okAsync(made as never)})) as never)
-    const restored = (await guests.restore('r1', 'db', 'nas:backup/x'))._unsafeUnwrap()
+    const restored = await restoreAsTest(guests, 'nas:backup/x')
     expect(restored).to.include({...made, status: 'stopped'})
     const [request] = restore.plan.firstCall.args
     expect(request).to.deep.include({name: 'test-db', inPlace: false, start: false, live: false, allowDuplicate: true})
-    expect(request.settings).to.deep.include({options: {tags: 'homelab-test;run-r1', protection: '0'}})
+    expect(request.settings).to.deep.include({
+      options: {tags: 'homelab-test;run-r1', protection: '0', serial0: 'socket'},
+    })
   })
 
   it('a test guest uses live restore from a backup server, unless it has a device of its node', async () => {
@@ -109,7 +121,7 @@ describe('test guests', () => {
       const restore = pve.stub(BackupRestoreService)
       const made = {name: 'test-db', node: 'a', type: 'qemu', vmid: 900}
       restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply: () => okAsync(made as never)})) as never)
-      const restored = (await guests.restore('r1', 'db', volume))._unsafeUnwrap()
+      const restored = await restoreAsTest(guests, volume)
       expect(restored.status, config).to.equal(live ? 'running' : 'stopped')
       expect(restore.plan.firstCall.args[0].live).to.equal(live)
       if (live) expect((await guests.start(restored)).isOk()).to.equal(true)
@@ -119,13 +131,13 @@ describe('test guests', () => {
   it("a test guest is compared with its original's agent and failed units", async () => {
     const db = {name: 'db', type: 'vm', vmid: 200} as never
     const look = async (status: string, config: object, ping?: string) => {
-      const {agent, guests, pve} = setUp([config])
+      const {agent, pve} = setUp([config])
       pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status} as never)))
       agent.ping.callsFake(() =>
         ping === undefined ? okAsync({}) : errAsync(failure('unreachable', 'silent', {details: {reason: ping}})),
       )
       agent.exec.callsFake(() => okAsync({exitCode: 0, stdout: Buffer.from('a.service failed\n')}) as never)
-      return guests.original(db)
+      return inspectOriginal(pve, access as GuestAccess, db)
     }
     expect(await look('running', {agent: '1'})).to.deep.equal({failedUnits: ['a.service failed']})
     expect(await look('stopped', {agent: 'enabled=1'})).to.deep.equal({failedUnits: [], shell: 'unknown'})
@@ -135,17 +147,18 @@ describe('test guests', () => {
   })
 
   it('a test guest must answer a ping if its original does, even where commands are not allowed', async () => {
-    const {agent, guests, pve} = setUp([{agent: '1'}])
+    const {agent, pve} = setUp([{agent: '1'}])
     pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status: 'running'} as never)))
     agent.ping.callsFake(() => okAsync({}))
     agent.exec.callsFake(() => errAsync(failure('permission', 'denied')))
-    const baseline = await guests.original({name: 'db', type: 'vm', vmid: 200} as never)
+    const baseline = await inspectOriginal(pve, access as GuestAccess, {name: 'db', type: 'vm', vmid: 200} as never)
     expect(baseline).to.deep.equal({failedUnits: [], shell: 'untried', isForbidden: true})
   })
 
-  it('a test guest without an agent passes if its console shows a login or it keeps running', async () => {
+  it('a test guest without an agent passes only if its console shows a login', async () => {
     const watch = async (shown: string, status = 'running') => {
-      const {guests, pve} = setUp()
+      const {agent, guests, pve} = setUp()
+      agent.ping.callsFake(() => errAsync(failure('refused', 'no agent')))
       pve.stub(GuestRepository).status.callsFake(() => okAsync(status))
       const consoles = pve.stub(ConsoleService)
       consoles.openGuest.callsFake(() =>
@@ -157,22 +170,22 @@ describe('test guests', () => {
         return ResultAsync.fromSafePromise(end).map(() => 'detached' as const)
       })
       const begun = pve.clock.now()
-      const seen = (await guests.watch(guest(900), new AbortController().signal)).match(
+      const seen = (await guests.watch(guest(900), new AbortController().signal)).evidence.match(
         (text) => text,
         ({message}) => message,
       )
       return `${seen} (${(pve.clock.now() - begun) / 1000} s)`
     }
     expect(await watch('Debian GNU/Linux 13 db ttyS0\r\n\r\ndb login: ')).to.equal('login on the serial console (0 s)')
-    expect(await watch('')).to.equal('runs for 3 minutes (180 s)')
+    expect(await watch('')).to.equal('no guest agent answered and no login prompt appeared within 3m (180 s)')
     expect(await watch('Kernel panic - not syncing')).to.equal(
       'the serial console of the VM shows "Kernel panic" (0 s)',
     )
-    expect(await watch('', 'stopped')).to.equal('the VM stopped after it was started (0 s)')
+    expect(await watch('', 'stopped')).to.equal('the guest stopped after it was started (0 s)')
   })
 
   it('a failed restore of a test guest names the setting that helps', async () => {
-    const {guests, pve} = setUp()
+    const {pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
     for (const [details, setting] of [
       [{reason: 'storage-full'}, 'restore_testing.storage'],
@@ -181,7 +194,7 @@ describe('test guests', () => {
       [{rejected: [{lacks: 'memory'}]}, 'the usual'],
     ] as const) {
       restore.plan.callsFake(() => errAsync(failure('no-capacity', 'full', {hint: 'the usual', details})) as never)
-      expect((await guests.restore('r1', 'db', 'nas:backup/x'))._unsafeUnwrapErr().hint).to.contain(setting)
+      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().hint).to.contain(setting)
     }
   })
 
@@ -206,17 +219,14 @@ describe('test guests', () => {
 
   it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {
     const {did, pve} = setUp()
-    const settings = {...DEFAULTS, restoreTests: {...DEFAULTS.restoreTests, vmids: {first: 900, last: 909}}}
-    const autopilot = new StubAutopilot({settings, connect: async () => ok(pve)})
-    const sandbox = guestSandbox({name: 'db', type: 'vm'} as never, autopilot)
-    const data = {backup: {} as never, open: () => okAsync({native: {hypervisor: 'proxmox', ref: 'nas:backup/x'}})}
     const restore = pve.stub(BackupRestoreService)
     for (const details of [
       {leftBehind: true, vmid: 900, node: 'a'},
       {vmid: 901, node: 'a'},
     ]) {
-      restore.plan.callsFake(() => errAsync(failure('task-failed', 'no space', {details})) as never)
-      expect((await sandbox.restore('r1', data, {failedUnits: []}))._unsafeUnwrapErr().message).to.equal('no space')
+      const apply = () => errAsync(failure('task-failed', 'no space', {details}))
+      restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply})) as never)
+      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().message).to.equal('no space')
     }
 
     expect(did).to.deep.equal(['delete 900 and all that belongs to it'])

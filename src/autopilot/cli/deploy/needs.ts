@@ -117,8 +117,8 @@ const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Netwo
  * firewall rules are not restored without it.
  */
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
-/** Privileges to prepare a test VM: add a serial port, read it through the console, and detach the node's drives. */
-const TEST_VM = ['VM.Config.CDROM', 'VM.Config.HWType', 'VM.Console']
+/** Privileges to prepare a test VM: add a serial port, and detach the node's drives. */
+const TEST_VM = ['VM.Config.CDROM', 'VM.Config.HWType']
 /** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
 const SFTP = /^sftp:(?:\/\/([^/]+)|([^:/]+))/
 
@@ -226,7 +226,7 @@ function serviceUses(
   if (restoreTest !== undefined) {
     const {storage} = settings.restoreTests
     const grants: Grants = [
-      [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
+      [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', 'VM.Console', ...agent, ...(isContainer ? [] : TEST_VM)],
       // Restore tests need this privilege to ping the original VM's guest agent. It was added in Proxmox VE 9.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),

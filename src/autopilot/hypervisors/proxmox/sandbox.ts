@@ -1,12 +1,18 @@
-import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {NodeCandidate, Placement} from '../../../domain/placement/placement.js'
+import {isBackupFault} from '../../../domain/restore-test/blame.js'
+import type {NodeShell} from '../../../services/backup/restore-route.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Sandbox, TestGuest} from '../../catalog/restorer.js'
 import {notTestable} from '../../catalog/test-outcome.js'
-import {guestAccess} from '../../programs/guest-programs.js'
+import {guestAccess, GuestPrograms} from '../../programs/guest-programs.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
+import {inspectOriginal} from './original.js'
 import {stage, unstage} from './staging.js'
 import {TestGuests} from '../../../services/restore-test/test-guests.js'
 
@@ -16,7 +22,9 @@ export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sa
     safeTry(async function* () {
       const pve = yield* await autopilot.cluster()
       const pool = (await isDeployed(autopilot)) ? TEST_POOL : undefined
-      return ok(new TestGuests(pve, {...autopilot.settings.restoreTests, pool}, await guestAccess(autopilot)))
+      const access = await guestAccess(autopilot)
+      const ssh: NodeShell = (node, words) => new GuestPrograms(pve, access).onNode(node, words)
+      return ok(new TestGuests(pve, {...autopilot.settings.restoreTests, pool}, {ssh, waitOptions: access.waitOptions}))
     })
 
   return {
@@ -30,9 +38,8 @@ export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sa
       }),
     prepare: () =>
       safeTry(async function* () {
-        const guests = yield* connect()
-        if (service.type === 'lxc') yield* await guests.checkSsh('run programs in containers')
-        return ok(await guests.original(service))
+        const pve = yield* await autopilot.cluster()
+        return ok(await inspectOriginal(pve, await guestAccess(autopilot), service))
       }),
     restore: (run, {backup, open}, {silent}) =>
       safeTry(async function* () {
@@ -43,16 +50,12 @@ export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sa
             failed.kind === 'check-failed' ? failed : notTestable(failed),
           )
         const volume = payload.native?.ref ?? (yield* send())
-        const restored = await guests.restore(run, service.name, volume, silent !== undefined)
+        const planned = await guests.plan({run, name: service.name, volume, isSilent: silent !== undefined})
+        const restored = await planned.asyncAndThen((plan) =>
+          plan.restore().map((guest) => ({...testGuest(guests, guest), lacks: plan.lacks})),
+        )
         if (payload.native?.ref === undefined) await unstage(autopilot, volume)
-        if (restored.isOk()) return ok({...testGuest(guests, restored.value), lacks: restored.value.lacks})
-
-        // Delete the incomplete guest of a failed restore test now. It has no tags yet, so a later cleanup would not
-        // find it.
-        const {leftBehind, node, vmid} = restored.error.details ?? {}
-        if (leftBehind === true)
-          await guests.deleteRemains(service.type === 'vm' ? 'qemu' : 'lxc', Number(vmid), String(node))
-        return err(restored.error)
+        return restored.mapErr((failed) => withBlame({...failed, ...defined({hint: remedyOf(failed)})}))
       }),
   }
 }
@@ -62,9 +65,30 @@ function testGuest(guests: TestGuests, guest: Guest): TestGuest {
     name: nameOf(guest),
     label: guestLabel(guest),
     isolate: () => guests.isolate(guest),
-    start: () => new ResultAsync(guests.start(guest)),
-    watch: (signal) => new ResultAsync(guests.watch(guest, signal)),
+    start: () => guests.start(guest).mapErr(withBlame),
+    watch: (signal) =>
+      ResultAsync.fromSafePromise(guests.watch(guest, signal)).andThen(({evidence}) => evidence.mapErr(withBlame)),
+    ...(guest.type === 'lxc' ? {isContainer: true} : {screenshot: () => guests.screenshot(guest).unwrapOr(undefined)}),
     execute: (script) => new ResultAsync(guests.execute(guest, script)),
     delete: () => new ResultAsync(guests.delete(guest)),
   }
+}
+
+function withBlame(failed: Failure): Failure {
+  return isBackupFault(failed) ? failed : notTestable(failed)
+}
+
+/**
+ * Returns advice for a failed restore test, in terms of the autopilot's settings. It replaces the default hint, which
+ * mentions flags of unrelated commands.
+ */
+function remedyOf({details}: Failure): string | undefined {
+  if (details?.['reason'] === 'storage-full')
+    return 'Set backup.restore_testing.storage to a storage with more free space'
+  if (details?.['reason'] === 'root-only')
+    return 'A VM with a PCI device needs SSH as root to its node, and a privileged container needs the Sys.Modify privilege on /'
+  const rejected = (details?.['rejected'] ?? []) as Placement<NodeCandidate>['rejected']
+  return details?.['field'] === 'vmids' || rejected.some(({lacks}) => lacks === 'vmids')
+    ? 'Set backup.restore_testing.vmid_range to a larger range, or delete guests in that range'
+    : undefined
 }

@@ -1,0 +1,40 @@
+import type {Failure} from '../failure.js'
+
+/**
+ * Failure kinds caused by credentials, the cluster or this machine. If a restore test fails with one of these, that
+ * says nothing about the backup.
+ */
+export const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
+  'authentication',
+  'certificate-changed',
+  'certificate-untrusted',
+  'command-not-found',
+  'config-invalid',
+  'interrupted',
+  'locked',
+  'no-capacity',
+  'no-quorum',
+  'node-offline',
+  'not-supported',
+  'outcome-unknown',
+  'permission',
+  'protocol-error',
+  'terminated',
+  'timeout',
+  'unreachable',
+  'vmid-conflict',
+])
+
+/** Matches the errors of a node that lacks memory, space, a bridge, an ISO image or a CPU feature. */
+const NODE_FAULT =
+  /cannot allocate memory|out of memory|hugepage|no space left|bridge '.*' does not exist|:iso\/.* does not exist|KVM virtualisation configured|vcpus allowed per VM|host doesn't support requested features/i
+
+/**
+ * True if a failed restore, start or check is evidence against the backup. A refused request is not, because only
+ * tasks read the backup's data.
+ */
+export function isBackupFault({details, kind, message, taskLog = []}: Failure): boolean {
+  if (kind === 'check-failed') return true
+  if (details?.['exitStatus'] === undefined || ENVIRONMENT_FAILURES.has(kind)) return false
+  return !NODE_FAULT.test([message, ...taskLog].join('\n'))
+}

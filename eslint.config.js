@@ -96,6 +96,7 @@ const TOPICS = [
     'job',
     'restore-test',
     'audit',
+    'backup-test',
   ],
   ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]

@@ -61,6 +61,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   readonly interruption = new Interruption()
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
+  /** False if the command changes only temporary resources, which `history` and `undo` should not know. */
+  protected readonly isRecorded: boolean = true
   #recording: Promise<Recording> | undefined
   #flags: (ExistenceFlags & GlobalFlags & TableFlags) | undefined
   #jsonFields: readonly string[] | undefined
@@ -166,7 +168,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected async connection(): Promise<Connection> {
     const context = await this.settings()
     const aroundWrite: AroundWrite = async (request, send) =>
-      ACTIONS.test(request.path) ? send() : (await (this.#recording ??= this.#record())).around(request, send)
+      !this.isRecorded || ACTIONS.test(request.path)
+        ? send()
+        : (await (this.#recording ??= this.#record())).around(request, send)
     this.#connection ??= this.unwrap(this.tryConnection(context, aroundWrite))
     return this.#connection
   }

@@ -17,9 +17,9 @@ describe(`the life of a container on ${IS_SIMULATED ? 'the simulator' : liveSett
   let target: LiveTarget | undefined
   let backup: string
 
-  async function homelab(line: string) {
+  async function homelab(line: string, exitCodes = [0]) {
     const {exitCode, stderr, stdout} = await runProcess(['proxmox', ...line.split(' '), '--json'], target!.env)
-    expect(exitCode, `homelab proxmox ${line}\n${stdout}${stderr}`).to.equal(0)
+    expect(exitCode, `homelab proxmox ${line}\n${stdout}${stderr}`).to.be.oneOf(exitCodes)
     return JSON.parse(stdout)
   }
 
@@ -61,6 +61,18 @@ describe(`the life of a container on ${IS_SIMULATED ? 'the simulator' : liveSett
     const backups = await ownBackups()
     expect(backups).to.have.length(1)
     backup = backups[0]!
+  })
+
+  it('the audit finds the backup', async () => {
+    // Whether the audit finds problems depends on the jobs and storages of the node.
+    const {guests} = await homelab(`backup audit ${original}`, [0, 10])
+    expect(guests[0].newest).to.include({volume: backup})
+  })
+
+  it('the backup boots in a test, which leaves no guest behind', async () => {
+    const {results} = await homelab(`backup test ${original} --storage ${STORAGE} --exec hostname --yes`)
+    expect(results[0]).to.include({result: 'booted'})
+    expect(await homelab(`lxc list -l name=test-${original}`)).to.deep.equal([])
   })
 
   it('the backup is restored as a second container, which starts', async () => {

@@ -4,6 +4,7 @@ import type {AuditFacts} from '../../domain/audit/facts.js'
 import {auditReport, type AuditOptions, type AuditReport} from '../../domain/audit/report.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
@@ -68,9 +69,10 @@ export class BackupAuditService extends Service {
         .filter((guest) => !skip?.(guest))
         .sort(byVmid)
       let done = 0
-      const audited = await Promise.all(
+      const read = await Promise.all(
         guests.map((guest) => reader.read(guest).finally(() => onProgress?.(++done, guests.length))),
       )
+      const audited = read.filter(({config, guest}) => vmids !== undefined || !isTestGuest(guest, config))
       const servers = await storageServers(pve, requests, facts, audited)
       return signal?.aborted ? fail('interrupted', 'the audit was interrupted') : ok({...facts, audited, servers})
     })

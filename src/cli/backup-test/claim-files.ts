@@ -1,0 +1,63 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import type {Result} from 'neverthrow'
+import * as z from 'zod/mini'
+
+import type {Claim, Claims} from '../../domain/backup-test/claim.js'
+import type {Failure} from '../../domain/failure.js'
+import {stateFolder, type AppEnvironment} from '../../config/locations.js'
+import {isAlive, processIdentity} from '../../config/process/identity.js'
+import {replaceFile} from '../../config/replace-file.js'
+import {readChecked, writing} from '../../config/state/state-file.js'
+
+const savedClaim = z.object({
+  run: z.string().check(z.regex(/^[\w-]+$/)),
+  vmid: z.int(),
+  type: z.enum(['lxc', 'qemu']),
+  node: z.string(),
+  user: z.string(),
+  claimedMs: z.number(),
+  process: z.string(),
+})
+
+/** Stores each claim in its own file, so that concurrent runs need no lock. */
+export class ClaimFiles implements Claims {
+  readonly #folder: string
+
+  constructor(
+    private readonly environment: AppEnvironment,
+    endpoints: readonly string[],
+  ) {
+    // Machines may share a home folder, but cannot see each other's processes.
+    const key = createHash('sha256')
+      .update([os.hostname(), ...endpoints.toSorted()].join('\n'))
+      .digest('hex')
+    this.#folder = path.join(stateFolder(environment), 'test-guests', key.slice(0, 12))
+  }
+
+  add(claim: Claim): Result<void, Failure> {
+    const file = this.#fileOf(claim)
+    return writing(file, () => {
+      fs.mkdirSync(this.#folder, {mode: 0o700, recursive: true})
+      replaceFile(file, JSON.stringify({...claim, process: processIdentity(process.pid)}), this.environment.unique())
+    })
+  }
+
+  remove(claim: Claim): void {
+    fs.rmSync(this.#fileOf(claim), {force: true})
+  }
+
+  abandoned(): Claim[] {
+    const names = fs.existsSync(this.#folder) ? fs.readdirSync(this.#folder) : []
+    return names
+      .filter((name) => name.endsWith('.json'))
+      .flatMap((name) => readChecked(path.join(this.#folder, name), savedClaim).unwrapOr(undefined) ?? [])
+      .filter((claim) => !isAlive(claim.process))
+  }
+
+  #fileOf({run, vmid}: Claim): string {
+    return path.join(this.#folder, `${run}-${vmid}.json`)
+  }
+}

@@ -1,0 +1,85 @@
+import {defined} from '../../domain/defined.js'
+import {EXIT_CODES, failure, failureDocument} from '../../domain/failure.js'
+import {guestLabel, nameOf, topicOf} from '../../domain/guest.js'
+import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
+import {counted, oneLine} from '../../domain/text/lines.js'
+import {formatSize} from '../../domain/text/size.js'
+import {formatDuration} from '../../domain/time/duration.js'
+import type {TestPreview} from '../../services/backup-test/backup-test.js'
+
+type Outcome = BackupTest | TestPreview
+
+/** Describes a planned test, or why it cannot run. */
+export function previewText(preview: TestPreview): string {
+  const label = guestLabel(preview)
+  if ('result' in preview) return indented([`${label}: ${preview.result}: ${preview.reason}`, preview.hint])
+  const {backup, memoryBytes, node, restore, storages} = preview
+  const size = backup?.sizeBytes === undefined ? '' : ` (${formatSize(backup.sizeBytes)})`
+  const needs = [
+    ...storages.map(({bytes, storage}) => `${formatSize(bytes)} on ${storage}`),
+    `${formatSize(memoryBytes)} of memory`,
+  ]
+  return indented([`${label}: test ${backup?.volume}${size}`, `${restore} restore on ${node}: ${needs.join(', ')}`])
+}
+
+/** Describes each test, and counts the results in the last line. */
+export function testsText(tests: readonly BackupTest[]): string {
+  const others = (['failed', 'unconfirmed', 'skipped'] as const)
+    .filter((result) => count(tests, result) > 0)
+    .map((result) => `${count(tests, result)} ${result}`)
+  const summary = [`${count(tests, 'booted')} of ${counted(tests.length, 'guest')} booted`, ...others].join(', ')
+  return [...tests.map((test) => testText(test)), summary].join('\n')
+}
+
+function testText(test: BackupTest): string {
+  const {backup, bootSeconds, keptAs, leftOut, removed, restore, restoreSeconds} = test
+  const times = [
+    backup && `backup of ${backup.time}`,
+    restoreSeconds !== undefined && `fully restored in ${formatDuration(restoreSeconds)}`,
+    bootSeconds !== undefined && `booted in ${formatDuration(bootSeconds)}`,
+  ]
+  return indented([
+    `${guestLabel(test)}: ${test.result}: ${test.reason}`,
+    times.filter(Boolean).join(', '),
+    restore === 'live' && 'live restore: only part of the backup was read. To read all of it, add --full',
+    leftOut.length > 0 && `not in the backup: ${leftOut.join(', ')}`,
+    removed.length > 0 && `tested without: ${removed.join(', ')}`,
+    ...test.warnings,
+    keptAs !== undefined &&
+      `kept as ${keptAs}. To delete it: homelab proxmox ${topicOf(test.type)} delete ${keptAs} --force`,
+    test.hint,
+  ])
+}
+
+/** Text from a guest must not be able to start a line of its own, which could pose as a result. */
+function indented(lines: readonly (false | string | undefined)[]): string {
+  return lines.flatMap((line) => (line ? oneLine(line) : [])).join('\n  ')
+}
+
+/** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */
+export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
+  const results = outcomes.map((outcome) => {
+    const fields = {target: nameOf(outcome), ok: true, ...more, ...defined({...outcome, screenshot: undefined})}
+    if (!('result' in outcome) || outcome.result === 'booted') return fields
+    const {hint, reason, result} = outcome
+    const error = failure(result === 'failed' ? 'check-failed' : 'partial', reason, defined({hint}))
+    return {...fields, ok: false, ...failureDocument(error)}
+  })
+  const summary = {
+    ok: results.filter(({ok}) => ok).length,
+    failed: count(outcomes, 'failed'),
+    unconfirmed: count(outcomes, 'unconfirmed'),
+    skipped: count(outcomes, 'skipped'),
+  }
+  return {results, summary}
+}
+
+/** Returns 10 if a test failed, 9 if one was skipped or unconfirmed, and otherwise 0. */
+export function exitCodeOfTests(outcomes: readonly Outcome[]): number {
+  if (count(outcomes, 'failed') > 0) return EXIT_CODES['check-failed']
+  return count(outcomes, 'skipped') + count(outcomes, 'unconfirmed') > 0 ? EXIT_CODES.partial : 0
+}
+
+function count(outcomes: readonly Outcome[], result: TestResult): number {
+  return outcomes.filter((outcome) => 'result' in outcome && outcome.result === result).length
+}

@@ -1,0 +1,121 @@
+import {Args} from '@oclif/core'
+import {ClaimFiles} from '../../../cli/backup-test/claim-files.js'
+import {backupTestFlags} from '../../../cli/backup-test/flags.js'
+import {exitCodeOfTests, previewText, testsDocument, testsText} from '../../../cli/backup-test/output.js'
+import {checkWritable, writeReport} from '../../../cli/backup-test/report-file.js'
+import {nodeShell} from '../../../cli/backup/node-shell.js'
+import {BACKUP_TIMEOUT_MS} from '../../../cli/backup/run-flags.js'
+import {BaseCommand} from '../../../cli/base-command.js'
+import {confirm} from '../../../cli/change.js'
+import type {FlagValues} from '../../../cli/list-command.js'
+import {ceilingOf} from '../../../cli/placement-flags.js'
+import {recordTests} from '../../../cli/restore-test/history.js'
+import {defined} from '../../../domain/defined.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
+import {guestLabel} from '../../../domain/guest.js'
+import {WATCH_MINUTES} from '../../../domain/restore-test/boot-watch.js'
+import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
+
+export default class BackupTestCommand extends BaseCommand {
+  static override summary = 'Restore backups as isolated guests, and check that they boot.'
+  static override description = `The command restores the newest backup of each guest without network and host devices, boots it, and deletes it. It shows a plan first, and tests one guest per node at a time. The original guests are not touched.
+
+Each test has one of four results:
+- booted: the guest agent answered, a login prompt appeared, or a container's init finished booting.
+- unconfirmed: the guest started, but nothing proves that it booted. The report shows a VM's screen.
+- failed: the restore, the start or a check failed.
+- skipped: the test could not run.
+
+The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. Ctrl-C deletes the test guests. After a kill, the next run on this machine deletes them.`
+
+  static override strict = false
+  static override args = {
+    guest: Args.string({
+      description: 'Names or VMIDs of guests, or backups as a volume ID or GUEST@DATE.',
+      required: false,
+    }),
+  }
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> --all --report report.html',
+    '<%= config.bin %> <%= command.id %> db --exec "systemctl is-active postgresql"',
+    {
+      description: 'Keep an older backup running for inspection',
+      command: '<%= config.bin %> <%= command.id %> web@2026-01-31 --keep',
+    },
+  ]
+
+  static override flags = backupTestFlags
+
+  protected override readonly isRecorded = false
+
+  async run(): Promise<object> {
+    const {argv, flags} = await this.parse(BackupTestCommand)
+    if (flags.report !== undefined) await checkWritable(this, flags.report)
+    const service = await this.service(flags)
+    // Leftovers go first, because the plan needs their space and memory.
+    const leftovers = flags['dry-run'] ? [] : await service.removeLeftovers()
+    for (const vmid of leftovers) this.note(`deleted the test guest ${vmid}, which an earlier run left behind`)
+
+    this.progress.start('find the backups')
+    const plan = await this.unwrap(
+      service.plan({names: argv as string[], selectors: flags.selector ?? [], all: flags.all}),
+    )
+    this.progress.stop()
+    for (const warning of plan.warnings) await this.warning(warning)
+    const text = plan.preview.map((preview) => previewText(preview)).join('\n')
+    if (flags['dry-run']) {
+      const document = testsDocument(plan.preview, {dryRun: true})
+      this.endWith(exitCodeOfTests(plan.preview))
+      return this.present<object, object>(document, {text, rows: document.results})
+    }
+
+    if (plan.changes && !flags.yes) {
+      this.note(text)
+      await confirm(this, 'Restore and boot these backups as isolated guests?', flags)
+    }
+
+    return this.runTests(plan, flags.report)
+  }
+
+  private async service(flags: FlagValues<typeof backupTestFlags>): Promise<BackupTestService> {
+    const {endpoints, memoryCeiling, ssh} = await this.settings()
+    const pve = await this.pve()
+    return new BackupTestService(pve, {
+      ...defined({
+        node: flags.node === 'auto' ? undefined : flags.node,
+        storage: flags.storage,
+        pool: flags.pool,
+        bandwidthKib: flags.bwlimit,
+        memoryCeiling: ceilingOf(flags) ?? memoryCeiling,
+      }),
+      checks: flags.exec ?? [],
+      keep: flags.keep,
+      full: flags.full,
+      bootTimeoutMs: flags['boot-timeout'] ?? WATCH_MINUTES * 60_000,
+      claims: new ClaimFiles(this.environment, endpoints),
+      ssh: nodeShell(this.runtime, pve, ssh),
+      waitOptions: () => this.waitOptions({...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS}),
+      onTested: (test) => {
+        // Each result is saved at once, so that a killed run does not lose hours of tests.
+        const problem = recordTests(this.environment, endpoints, [test])
+        if (problem !== undefined) void this.warning(problem)
+        if (this.runtime.stderr.isTTY) this.note(`${guestLabel(test)}: ${test.result}`)
+      },
+    })
+  }
+
+  private async runTests(plan: BackupTestPlan, report: string | undefined): Promise<object> {
+    this.interruption.enterCritical('A test guest may be left. The next backup test on this machine deletes it.')
+    this.progress.start('test the backups')
+    const {tests} = await this.unwrap(plan.apply(this.waitOptions({})))
+    this.progress.stop()
+    if (report !== undefined) await writeReport(this, report, tests)
+    else if (tests.some(({result, screenshot}) => result !== 'booted' && screenshot !== undefined))
+      this.note('To see the screens of the VMs, add --report report.html')
+
+    const {stopped} = this.interruption
+    this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
+    const document = testsDocument(tests)
+    return this.present<object, object>(document, {text: testsText(tests), rows: document.results})
+  }
+}

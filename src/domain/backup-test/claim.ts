@@ -1,0 +1,38 @@
+import type {Result} from 'neverthrow'
+import type {Failure} from '../failure.js'
+import type {GuestType} from '../guest.js'
+import {RESTORE_TASKS} from '../restore-test/test-guest.js'
+import type {TaskSummary} from '../task/task.js'
+
+/** The restore request follows its claim at once. This allows for retries, and for nodes whose clocks differ. */
+const REQUEST_WINDOW_MS = 5 * 60_000
+
+/** The record that a run is about to create a test guest. It is saved before the request, so that it survives a kill. */
+export interface Claim {
+  readonly run: string
+  readonly vmid: number
+  readonly type: GuestType
+  readonly node: string
+  /** The user who will own the restore task, without a token name. */
+  readonly user: string
+  /** The server's time, in ms since 1970. */
+  readonly claimedMs: number
+}
+
+/** The claims of this machine on one cluster. */
+export interface Claims {
+  add(claim: Claim): Result<void, Failure>
+  remove(claim: Claim): void
+  /** The claims whose process has ended. */
+  abandoned(): Claim[]
+}
+
+/** True if a task is the restore that followed a claim. */
+export function isClaimedRestore(claim: Claim, {id, startedAt, type, user}: TaskSummary): boolean {
+  return (
+    type === RESTORE_TASKS[claim.type] &&
+    id === String(claim.vmid) &&
+    user.split('!')[0] === claim.user &&
+    Math.abs(Date.parse(startedAt) - claim.claimedMs) < REQUEST_WINDOW_MS
+  )
+}

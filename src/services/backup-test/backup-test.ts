@@ -1,0 +1,286 @@
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import type {AuditFacts} from '../../domain/audit/facts.js'
+import type {Claim, Claims} from '../../domain/backup-test/claim.js'
+import {estimateRestoreMs, jobConflict, reservedVmids} from '../../domain/backup-test/rules.js'
+import {excludedDisks} from '../../domain/backup/coverage.js'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {nameOf, topicOf, type Guest, type GuestRef} from '../../domain/guest.js'
+import type {GuestChoice} from '../../domain/guest/choose.js'
+import {freeVmid} from '../../domain/guest/vmid.js'
+import type {BackupTest} from '../../domain/restore-test/result.js'
+import {TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
+import {unknownStorage} from '../../domain/storage/choose.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
+import type {Pve} from '../../repositories/pve.js'
+import {checkNode} from '../lookup/node.js'
+import {NodeLimit} from '../operation/node-limit.js'
+import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
+import type {TestAccess} from '../restore-test/scripts.js'
+import {TestGuests, type TestGuestPlan, type TestGuestSettings} from '../restore-test/test-guests.js'
+import {Service} from '../service.js'
+import {TestCleanupService} from './cleanup.js'
+import {SubjectService, type Subject} from './subjects.js'
+import {INTERRUPTED, Trial, verdictOf, type TrialOptions, type Verdict} from './trial.js'
+
+/** Time for the checks and the deletion of a test guest. */
+const MARGIN_MS = 2 * 60_000
+
+export interface BackupTestOptions
+  extends Omit<TestGuestSettings, 'vmids'>, Pick<TrialOptions, 'bootTimeoutMs' | 'checks'>, TestAccess {
+  readonly claims: Claims
+  /** Default: the node of the original if the test guest fits there, or else the best node. */
+  readonly node?: string
+  readonly keep: boolean
+  /** True to rule out live restores. */
+  readonly full: boolean
+  onTested?(test: BackupTest): void
+}
+
+/** The resources that a test needs. */
+export interface TestNeeds {
+  readonly node: string
+  readonly memoryBytes: number
+  readonly storages: readonly {readonly storage: string; readonly bytes: number}[]
+  readonly restore: 'full' | 'live'
+}
+
+/** A planned test, or the verdict on one that cannot run. */
+export type TestPreview = GuestRef & Pick<BackupTest, 'backup'> & (TestNeeds | Verdict)
+
+interface TestRun extends TaskResult {
+  /** After an interruption, the remaining tests are `skipped`. */
+  readonly tests: readonly BackupTest[]
+}
+
+export type BackupTestPlan = Plan<readonly TestPreview[], TestRun>
+
+interface PlannedTest {
+  readonly subject: Subject
+  readonly plan: Result<TestGuestPlan, Failure>
+}
+
+/** One run of `backup test`. */
+export class BackupTestService extends Service {
+  readonly #run = Math.floor(this.clock.random() * 2 ** 48).toString(16)
+  readonly #testGuests: TestGuests
+
+  constructor(
+    pve: Pve,
+    private readonly options: BackupTestOptions,
+  ) {
+    super(pve)
+    this.#testGuests = new TestGuests(pve, {...options, vmids: TEST_VMIDS}, options)
+  }
+
+  /** Deletes the test guests of killed runs of this machine, and returns their VMIDs. Failures are warnings. */
+  async removeLeftovers(): Promise<number[]> {
+    const deleted: number[] = []
+    for (const claim of this.options.claims.abandoned())
+      if (await this.cleanUp(claim).unwrapOr(false)) deleted.push(claim.vmid)
+    return deleted
+  }
+
+  /** Fails for an unknown guest, backup, node or storage. Any other obstacle only skips the guest concerned. */
+  async plan(choice: GuestChoice): Promise<Result<BackupTestPlan, Failure>> {
+    const {node, storage} = this.options
+    const found = await this.pve.service(SubjectService).find(choice)
+    if (found.isErr()) return err(found.error)
+    const {facts, subjects} = found.value
+    const unknown = storage === undefined ? undefined : unknownStorage(storage, facts.usage)
+    if (unknown !== undefined) return err(unknown)
+    const known =
+      node === undefined
+        ? ok()
+        : await this.cluster.resources('node').andThen((nodes) => checkNode(node, undefined, nodes))
+    if (known.isErr()) return err(known.error)
+
+    const limit = new NodeLimit()
+    const planned = await Promise.all(
+      subjects.map((subject) => limit.run(subject.homeNode ?? '', () => this.place(subject))),
+    )
+    return ok(
+      makePlan<readonly TestPreview[], TestRun>({
+        preview: planned.map((test) => previewOf(test)),
+        changes: planned.some(({plan}) => plan.isOk()),
+        warnings: warningsOf(facts),
+        apply: () => ResultAsync.fromSafePromise(this.testAll(planned, facts)).map((tests) => ({tests})),
+      }),
+    )
+  }
+
+  private async place(subject: Subject): Promise<PlannedTest> {
+    const {node} = this.options
+    const plan = await this.planOn(subject, node ?? subject.homeNode)
+    const mayMove = node === undefined && subject.homeNode !== undefined
+    const isNodeUnfit = plan.isErr() && ['no-capacity', 'node-offline', 'refused'].includes(plan.error.kind)
+    return {subject, plan: mayMove && isNodeUnfit ? await this.planOn(subject, undefined) : plan}
+  }
+
+  private async planOn(
+    {backup, guest}: Subject,
+    node: string | undefined,
+    vmid?: number,
+  ): Promise<Result<TestGuestPlan, Failure>> {
+    if (backup.isErr()) return err(backup.error)
+    const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
+    const {shared, sizeBytes, verified, volume} = backup.value
+    const planned = await this.#testGuests.plan({
+      run: this.#run,
+      name: nameOf(guest),
+      volume,
+      places: shared ? {} : {node: backup.value.node},
+      // A live restore could miss the damage that a verification has found.
+      full: full || keep || verified === false,
+      ...defined({node, vmid}),
+    })
+    if (planned.isErr()) return planned
+
+    const {prepared} = planned.value
+    const jobs = await this.pve.repository(JobRepository).list().unwrapOr([])
+    const restoreMs = prepared.request.live ? 0 : estimateRestoreMs(sizeBytes, bandwidthKib)
+    const endMs = this.pve.serverClock.now() + restoreMs + bootTimeoutMs + MARGIN_MS
+    const conflict = jobConflict(jobs, {endMs, node: prepared.node, pool})
+    return conflict === undefined ? planned : err(conflict)
+  }
+
+  private testAll(planned: readonly PlannedTest[], facts: AuditFacts): Promise<BackupTest[]> {
+    const reserved = reservedVmids(facts)
+    const nodeQueue = new NodeLimit(1)
+    // Tests on two nodes would both count on the same free space of a shared storage.
+    const sharedQueue = new NodeLimit(1)
+    const isShared = (name: string): boolean => facts.usage.some(({shared, storage}) => shared && storage === name)
+    const enqueue = async ({plan, subject}: PlannedTest): Promise<BackupTest> => {
+      if (plan.isErr()) return this.resultOf(subject, verdictOf(plan.error))
+      const {node, plan: restore} = plan.value.prepared
+      const test = () => this.test(subject, node, reserved)
+      const usesShared = restore.storages.some(({storage}) => isShared(storage))
+      return nodeQueue.run(node, () => (usesShared ? sharedQueue.run('shared', test) : test()))
+    }
+    return Promise.all(
+      planned.map(async (next) => {
+        const test = await enqueue(next)
+        this.options.onTested?.(test)
+        return test
+      }),
+    )
+  }
+
+  private async test(subject: Subject, node: string, reserved: Set<number>): Promise<BackupTest> {
+    const {claims, keep} = this.options
+    const waitOptions = this.options.waitOptions()
+    const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
+    if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
+    const claimed = await this.claim(subject, node, reserved)
+    if (claimed.isErr()) return this.resultOf(subject, verdictOf(claimed.error))
+
+    const {claim, plan} = claimed.value
+    const {type, vmid} = claim
+    const {name, saved} = plan.prepared.plan
+    let isKept = false
+    const onIsolated = (): void => {
+      isKept = keep
+      if (keep) claims.remove(claim)
+    }
+    const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
+    const trial = new Trial(this.pve, this.#testGuests, plan, guest, {...this.options, onIsolated, waitOptions})
+    const verdict = await trial.run()
+    const hasEnded = !isInterrupted()
+    if (!isKept || !hasEnded) {
+      const cleaned = await this.cleanUp(claim)
+      if (cleaned.isErr()) trial.warnings.push(`the test guest ${vmid} was not deleted`)
+    }
+
+    if (!hasEnded) return this.resultOf(subject, INTERRUPTED)
+    return {
+      // Only the backup knows the name of a deleted guest.
+      ...defined({name: saved.values[type === 'qemu' ? 'name' : 'hostname']}),
+      ...this.resultOf(subject, verdict),
+      ...trial.observed,
+      node,
+      leftOut: excludedDisks(type, saved.values).map(({key, volume}) => `${key} (${volume})`),
+      removed: plan.removed,
+      warnings: trial.warnings,
+      ...defined({keptAs: isKept ? vmid : undefined}),
+    }
+  }
+
+  /** Chooses a VMID and records it. Plans again, because space, memory and jobs may have changed during earlier tests. */
+  private async claim(
+    subject: Subject,
+    node: string,
+    reserved: Set<number>,
+  ): Promise<Result<{readonly claim: Claim; readonly plan: TestGuestPlan}, Failure>> {
+    // With a random VMID, concurrent runs rarely collide, and a claim does not match a later guest.
+    const {first, last} = TEST_VMIDS
+    const start = first + Math.floor(this.clock.random() * (last - first))
+    const vmid = freeVmid({first: start, last}, reserved) ?? freeVmid(TEST_VMIDS, reserved)
+    if (vmid === undefined) return fail('refused', `no VMID from ${first} to ${last} is free`)
+    reserved.add(vmid)
+
+    const planned = await this.planOn(subject, node, vmid)
+    if (planned.isErr()) return err(planned.error)
+    const {route, type} = planned.value.prepared
+    const {login} = await this.pve.connection.session()
+    const user = route.via === 'ssh' ? 'root@pam' : (login?.name.split('!')[0] ?? '')
+    const claim = {run: this.#run, vmid, type, node, user, claimedMs: this.pve.serverClock.now()}
+    return this.options.claims.add(claim).map(() => ({claim, plan: planned.value}))
+  }
+
+  private cleanUp(claim: Claim): ResultAsync<boolean, Failure> {
+    const {type, vmid} = claim
+    const waitOptions = this.options.waitOptions()
+    return this.pve
+      .service(TestCleanupService)
+      .remove(claim, waitOptions)
+      .andTee(() => this.options.claims.remove(claim))
+      .orTee(({hint = `To delete it now: homelab proxmox ${topicOf(type)} delete ${vmid} --force`, message}) =>
+        waitOptions.onWarning?.(
+          `cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
+        ),
+      )
+  }
+
+  private resultOf(subject: Subject, verdict: Verdict): BackupTest {
+    const older = verdict.result === 'failed' ? subject.older : undefined
+    return {
+      ...describe(subject),
+      ...verdict,
+      ...(older && {hint: `To test the next older backup: homelab proxmox backup test ${shellWord(older.volume)}`}),
+      testedAt: new Date(this.clock.now()).toISOString(),
+      leftOut: [],
+      removed: [],
+      warnings: [],
+    }
+  }
+}
+
+function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {
+  if (backup.isErr()) return guest
+  const {sizeBytes, time, volume} = backup.value
+  return {...guest, backup: {volume, time, ...defined({sizeBytes})}}
+}
+
+function previewOf({plan: planned, subject}: PlannedTest): TestPreview {
+  if (planned.isErr()) return {...describe(subject), ...verdictOf(planned.error)}
+  const {node, plan, request} = planned.value.prepared
+  return {
+    ...describe(subject),
+    node,
+    memoryBytes: plan.memoryBytes,
+    storages: plan.storages.map(({bytes = 0, storage}) => ({storage, bytes})),
+    restore: request.live ? 'live' : 'full',
+  }
+}
+
+function warningsOf({jobs, unlisted}: AuditFacts): string[] {
+  return [
+    ...unlisted.map(
+      ({node, reason, storage}) => `${storage} on ${node} may have newer backups, but cannot be listed: ${reason}`,
+    ),
+    ...(jobs === undefined
+      ? ['cannot read the backup jobs, so a job may back up a test guest. The login needs Sys.Audit on /']
+      : []),
+  ]
+}

@@ -1,0 +1,54 @@
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {isClaimedRestore, type Claim} from '../../domain/backup-test/claim.js'
+import type {Failure} from '../../domain/failure.js'
+import {isDiskKey} from '../../domain/guest-config/keys.js'
+import {parseTags, type Guest} from '../../domain/guest.js'
+import {TEST_VMIDS, testGuestTags, testRunOf} from '../../domain/restore-test/test-guest.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {uninterruptible, type WaitOptions} from '../operation/wait-options.js'
+import {pendingTags} from '../restore-test/pending-tags.js'
+import {TestGuests} from '../restore-test/test-guests.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
+
+/** The tasks of a test, apart from its restore and its consoles. */
+const SHORT_TASK = /^(?:qm|vz)(?:config|start|stop|destroy)$/
+const CREATION_TASK = /^(?:qm|vz)(?:create|restore)$/
+
+/** Removes test guests. The same code runs after a test, after Ctrl-C and after a kill. */
+export class TestCleanupService extends Service {
+  /**
+   * Stops the restore of a claim, and deletes its guest. Returns false if there is no guest that provably belongs to
+   * the claim. Fails if the guest cannot be read or deleted.
+   */
+  remove(claim: Claim, waitOptions: WaitOptions): ResultAsync<boolean, Failure> {
+    const {cluster, guests, pve, taskList} = this
+    const {node, run, type, vmid} = claim
+    const options = uninterruptible(waitOptions, this.clock)
+    const taskService = pve.service(TaskService)
+    return safeTry(async function* () {
+      const tasks = yield* taskList.list(node, {vmid})
+      const creation = tasks.find((task) => CREATION_TASK.test(task.type))
+      const restore = creation !== undefined && isClaimedRestore(claim, creation) ? creation : undefined
+      if (restore?.state === 'running') yield* taskService.planStop(restore.upid).andThen((stop) => stop.apply(options))
+      for (const {upid} of tasks.filter((task) => task.state === 'running' && SHORT_TASK.test(task.type)))
+        yield* taskService.wait(upid, `a task of the test guest ${vmid}`, options)
+
+      const guest: Guest = {vmid, type, node, status: 'unknown', template: false, tags: []}
+      // A login that is limited to a pool is refused the configuration of a guest that does not exist.
+      if (yield* cluster.isFree(vmid)) return ok(false)
+      const read = await followingMigration(cluster, guest, (current) => guests.config(current))
+      if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
+      const config = read.value
+      const isLabeled =
+        testRunOf(parseTags(String(config['tags'] ?? ''))) === run ||
+        String(config['description']).trim() === pendingTags(testGuestTags(run))['description']
+      // A restore writes the disks and the tags into the configuration together, at its end.
+      const isIncomplete = restore !== undefined && !Object.keys(config).some((key) => isDiskKey(type, key))
+      if (!isLabeled && !isIncomplete) return ok(false)
+
+      yield* await new TestGuests(pve, {vmids: TEST_VMIDS}, {waitOptions: () => options}).delete(guest)
+      return ok(true)
+    })
+  }
+}

@@ -1,0 +1,86 @@
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import type {AuditFacts, GuestFacts} from '../../domain/audit/facts.js'
+import type {Backup} from '../../domain/backup/backup.js'
+import {isUsable} from '../../domain/backup/coverage.js'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {guestRef, type GuestRef} from '../../domain/guest.js'
+import {checkSingleSelection, type GuestChoice} from '../../domain/guest/choose.js'
+import {isTestGuest} from '../../domain/restore-test/test-guest.js'
+import {BackupAuditService} from '../audit/audit.js'
+import {BackupInventoryService} from '../backup/find.js'
+import {GuestService} from '../lookup/guests.js'
+import {Service} from '../service.js'
+
+/** A guest and the backup to test. */
+export interface Subject {
+  readonly guest: GuestRef
+  /** Absent for a deleted guest. */
+  readonly homeNode?: string
+  readonly backup: Result<Backup, Failure>
+  /** The backup to try if this one fails. */
+  readonly older?: Backup
+}
+
+/** Chooses the backups to test. */
+export class SubjectService extends Service {
+  /**
+   * Finds the newest backup of each guest, even if it is damaged. Backups of an earlier guest with the same VMID do not
+   * count. A name may also be a volume ID or `GUEST@DATE`. Fails with `usage` or `not-found` for a bad choice.
+   */
+  find(choice: GuestChoice): ResultAsync<{readonly subjects: Subject[]; readonly facts: AuditFacts}, Failure> {
+    const {pve} = this
+    const addresses = choice.names.filter((name) => /[:@]/.test(name))
+    const names = choice.names.filter((name) => !addresses.includes(name))
+    return safeTry(async function* () {
+      yield* checkSingleSelection(choice)
+      const hasOnlyBackups = addresses.length > 0 && names.length === 0
+      const guests = hasOnlyBackups ? [] : yield* pve.service(GuestService).select(undefined, {...choice, names})
+      const backups: Backup[] = []
+      for (const address of addresses) backups.push(yield* pve.service(BackupInventoryService).find(address))
+
+      const vmids = [...guests, ...backups].flatMap(({vmid}) => vmid ?? [])
+      const facts = yield* pve.service(BackupAuditService).collect({vmids})
+      const subjects = facts.audited
+        .filter(({guest}) => guests.some(({vmid}) => vmid === guest.vmid))
+        .filter(({config, guest}) => names.length > 0 || !isTestGuest(guest, config))
+        .map((audited) => newestOf(audited))
+      for (const backup of backups) subjects.push(yield* subjectOf(backup, facts))
+      return ok({subjects, facts})
+    })
+  }
+}
+
+function newestOf({backups: [newest, older], guest}: GuestFacts): Subject {
+  const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
+  if (newest === undefined) {
+    const hint = `To make one: homelab proxmox backup run ${guest.vmid}`
+    return {...subject, backup: fail('not-found', 'no backup of this guest was found', {hint})}
+  }
+
+  if (newest.detailsHidden) {
+    const hint = `Give it VM.Backup on /vms/${guest.vmid} and Datastore.AllocateSpace on /storage/${newest.storage}`
+    return {...subject, backup: fail('permission', 'this login may not read the newest backup', {hint})}
+  }
+
+  return {...subject, backup: ok(newest)}
+}
+
+function subjectOf(backup: Backup, {audited, backups}: AuditFacts): Result<Subject, Failure> {
+  const {time, type, vmid, volume} = backup
+  if (type === undefined || vmid === undefined) {
+    return fail('refused', `${volume} was renamed, so its guest is unknown`, {
+      hint: 'Restore its name on the node (vzdump-qemu-VMID-DATE…)',
+    })
+  }
+
+  const owner = audited.find((facts) => facts.backups.some((own) => own.volume === volume))
+  const older = (owner?.backups ?? backups).find(
+    (other) => other.vmid === vmid && other.type === type && other.time < time && isUsable(other),
+  )
+  return ok({
+    guest: guestRef(owner?.guest ?? {type, vmid}),
+    backup: ok(backup),
+    ...defined({older, homeNode: owner?.guest.node}),
+  })
+}

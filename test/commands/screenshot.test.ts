@@ -24,6 +24,17 @@ describe('vm screenshot', () => {
     })
   }
 
+  it('a VM that does not boot shows a different screen', async () => {
+    cluster = await startCluster()
+    const argv = ['proxmox', 'vm', 'screenshot', 'db', '--to', '-']
+    const booted = await cluster.run(argv)
+    const guests = cluster.simulator.world.store.of('guests')
+    guests.update(100, {run: {...guests.get(100)!.run!, isBootStuck: true}})
+    expect((await cluster.run(argv)).stdout)
+      .to.contain('PNG')
+      .and.not.equal(booted.stdout)
+  })
+
   it('a screenshot of a VM without a screen is refused', async () => {
     cluster = await startCluster()
     const guests = cluster.simulator.world.store.of('guests')

@@ -4,6 +4,15 @@ import {guestLimits} from '../views/guest-figures.js'
 
 import type {Call} from '../kernel/call.js'
 
+const BOOT_FAILURE = [
+  'SeaBIOS',
+  '',
+  'Booting from Hard Disk...',
+  'Boot failed: not a bootable disk',
+  '',
+  'No bootable device.  Retrying in 1 seconds.',
+]
+
 /**
  * The lines of text on a VM's screen.
  * @throws PveError if the VM is stopped, unreachable or without a display
@@ -13,6 +22,7 @@ export function vmScreen({node, vmid, world}: Call): readonly string[] {
   const display = parseProperties(String(vm?.run?.config['vga'] ?? ''), ['type']).head ?? ''
   if (!vm?.run || display === 'none' || !world.reaches(node, world.node(vm.node))) die('Failed to run vncproxy.')
   if (display.startsWith('serial')) return [`starting serial terminal on interface ${display}`]
+  if (vm.run.isBootStuck) return BOOT_FAILURE
 
   const {name} = guestLimits(vm)
   return [

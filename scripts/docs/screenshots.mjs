@@ -5,7 +5,7 @@ import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {fileURLToPath} from 'node:url'
+import {fileURLToPath, pathToFileURL} from 'node:url'
 import {chromium} from 'playwright-core'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -79,11 +79,22 @@ async function captureDashboard(browser) {
   }
 }
 
+async function captureReport(browser) {
+  const file = path.join(home, 'report.html')
+  homelab('backup', 'test', 'db', 'dns', '--yes', '--report', file)
+  const page = await browser.newPage({deviceScaleFactor: 2, viewport: {width: 1100, height: 660}})
+  await page.goto(pathToFileURL(file).href)
+  await page.screenshot({fullPage: true, path: path.join(images, 'report.png')})
+}
+
 fs.mkdirSync(images, {recursive: true})
 fs.symlinkSync(path.join(root, 'bin/run.js'), path.join(home, 'homelab'))
 const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], {encoding: 'utf8'}).trim()
 const browser = await chromium.launch({executablePath})
 try {
+  homelab('simulator', 'start', '--fixture', 'demo-backups', '--speed', '4')
+  await captureReport(browser)
+  homelab('simulator', 'stop', '--purge')
   homelab('simulator', 'start', '--speed', '40')
   homelab('autopilot', 'init')
   await captureTerminal(browser)

@@ -3,7 +3,7 @@ import {shellWord} from '../text/shell-words.js'
 /** How far the init system of a container has got. */
 export interface InitState {
   /** `unknown`: no known init system runs. That is also so in the first moments of a boot, so ask again. */
-  readonly state: 'booted' | 'starting' | 'unknown'
+  readonly state: 'booted' | 'failed' | 'starting' | 'unknown'
   /** The evidence, such as `systemd is degraded`. It contains no free text from the guest. */
   readonly detail: string
 }
@@ -34,8 +34,9 @@ const STATE_LINE = /^(systemd|OpenRC|init) (running|degraded|initializing|starti
 export function parseInitState(output: string): InitState {
   const [, init, status = 'not answering'] = STATE_LINE.exec(output) ?? []
   if (init === undefined) return {state: 'unknown', detail: 'no known init system is running'}
+  if (status === 'maintenance') return {state: 'failed', detail: `${init} is in emergency mode`}
   return {
     state: status === 'running' || status === 'degraded' ? 'booted' : 'starting',
-    detail: `${init} is ${status === 'maintenance' ? 'in emergency mode' : status}`,
+    detail: `${init} is ${status}`,
   }
 }

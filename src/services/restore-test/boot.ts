@@ -20,6 +20,8 @@ export interface Boot {
   readonly evidence: Result<string, Failure>
   /** The last lines of a VM's serial console, or the state of a container's init. */
   readonly consoleText: string
+  /** True if a container's init was still starting, or did not respond, when the time ran out. */
+  readonly isInitStuck: boolean
 }
 
 /** Collects evidence that a guest has booted. The status `running` is none: a VM without a bootable disk has it too. */
@@ -39,6 +41,7 @@ export class BootService extends Service {
     const isVm = guest.type === 'qemu'
     const session = isVm ? this.read(guest, screen, end.signal) : undefined
     let initState = ''
+    let isInitBusy = false
     let obstacle: Obstacle | undefined
 
     const askAgent: WatchedGuest['probe'] = async () => {
@@ -50,10 +53,13 @@ export class BootService extends Service {
     const askInit: WatchedGuest['probe'] = async () => {
       const answer = await execute(INIT_STATE_SCRIPT)
       obstacle = answer.isErr() ? answer.error : undefined
+      isInitBusy = answer.isErr() && answer.error.kind === 'timeout'
       if (answer.isErr()) return answer.error.kind === 'not-supported' ? err(answer.error) : undefined
       initState = answer.value
       const {detail, state} = parseInitState(initState)
       if (state === 'booted') return ok(detail)
+      if (state === 'failed') return fail('check-failed', detail)
+      isInitBusy = state === 'starting'
       obstacle = {message: detail}
       return undefined
     }
@@ -76,6 +82,7 @@ export class BootService extends Service {
           evidence === undefined ? noEvidence(guest, limitMs, obstacle) : ok(evidence),
         ),
         consoleText: trimmedLines(text).slice(-CONSOLE_LINES).join('\n'),
+        isInitStuck: seen.isOk() && isInitBusy,
       }
     } finally {
       end.abort()

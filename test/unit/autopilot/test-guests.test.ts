@@ -8,6 +8,7 @@ import {TestGuests} from '../../../src/services/restore-test/test-guests.js'
 import {inspectOriginal} from '../../../src/autopilot/hypervisors/proxmox/original.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
 import {guestSandbox} from '../../../src/autopilot/hypervisors/proxmox/sandbox.js'
+import {isNotTestable} from '../../../src/autopilot/catalog/test-outcome.js'
 import {archiveNameOf} from '../../../src/autopilot/hypervisors/proxmox/staging.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
@@ -183,6 +184,25 @@ describe('test guests', () => {
     )
     expect(await watch('', 'stopped')).to.equal('the guest stopped after it was started (0 s)')
   })
+
+  for (const [output, hasFailed, seconds] of [
+    ['systemd maintenance', true, 0],
+    ['systemd starting', true, 600],
+    ['', false, 600],
+  ] as const) {
+    it(`a container whose init says "${output}" ${hasFailed ? 'fails' : 'is not testable'}`, async () => {
+      const {pve} = setUp()
+      const apply = () => okAsync(guest(900, [], {type: 'lxc'}))
+      pve.stub(BackupRestoreService).plan.callsFake(() => okAsync({apply}) as never)
+      pve.stub(GuestRepository).status.callsFake(() => okAsync('running'))
+      pve.stub(ContainerShellService).run.callsFake(() => okAsync({exitCode: 0, output}))
+      const container = (await restoreInSandbox(pve))._unsafeUnwrap()
+      const startedMs = pve.clock.now()
+      const failed = (await container.watch(new AbortController().signal))._unsafeUnwrapErr()
+      expect(isNotTestable(failed)).to.equal(!hasFailed)
+      expect(pve.clock.now() - startedMs).to.equal(seconds * 1000)
+    })
+  }
 
   it('a failed restore of a test guest names the setting that helps', async () => {
     const {pve} = setUp()

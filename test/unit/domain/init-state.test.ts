@@ -5,7 +5,7 @@ import {parseInitState} from '../../../src/domain/restore-test/init-state.js'
 describe("the state of a container's init", () => {
   for (const [output, state] of [
     ['systemd degraded\n', 'booted'],
-    ['systemd maintenance\n', 'starting'],
+    ['systemd maintenance\n', 'failed'],
     ['Failed to connect to bus\nsystemd \n', 'starting'],
     ['OpenRC running\n', 'booted'],
     ['init starting\n', 'starting'],

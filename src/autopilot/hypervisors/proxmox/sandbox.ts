@@ -16,6 +16,9 @@ import {inspectOriginal} from './original.js'
 import {stage, unstage} from './staging.js'
 import {TestGuests} from '../../../services/restore-test/test-guests.js'
 
+/** Generous, because exceeding it raises an alert, and units may wait minutes for the disconnected network. */
+const CONTAINER_BOOT_MS = 600_000
+
 /** Runs restore tests in the cluster, with VMIDs from the configured range. */
 export function guestSandbox(service: ServiceSettings, autopilot: Autopilot): Sandbox {
   const connect = (): Async<TestGuests> =>
@@ -66,12 +69,18 @@ function testGuest(guests: TestGuests, guest: Guest): TestGuest {
     label: guestLabel(guest),
     isolate: () => guests.isolate(guest),
     start: () => guests.start(guest).mapErr(withBlame),
-    watch: (signal) =>
-      ResultAsync.fromSafePromise(guests.watch(guest, signal)).andThen(({evidence}) => evidence.mapErr(withBlame)),
+    watch: (signal) => watch(guests, guest, signal),
     ...(guest.type === 'lxc' ? {isContainer: true} : {screenshot: () => guests.screenshot(guest).unwrapOr(undefined)}),
     execute: (script) => new ResultAsync(guests.execute(guest, script)),
     delete: () => new ResultAsync(guests.delete(guest)),
   }
+}
+
+function watch(guests: TestGuests, guest: Guest, signal: AbortSignal): Async<string> {
+  const limitMs = guest.type === 'lxc' ? CONTAINER_BOOT_MS : undefined
+  return ResultAsync.fromSafePromise(guests.watch(guest, signal, limitMs)).andThen(({evidence, isInitStuck}) =>
+    evidence.mapErr((failed): Failure => (isInitStuck ? {...failed, kind: 'check-failed'} : withBlame(failed))),
+  )
 }
 
 function withBlame(failed: Failure): Failure {

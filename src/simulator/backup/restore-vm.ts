@@ -13,7 +13,8 @@ import {drivesOf, isCdrom, isCloudInit, parseDrive, printDrive, withProperties} 
 import {newUuid, renewSmbios} from '../qemu/config/identity.js'
 import {completeNet, renewMac} from '../qemu/config/network.js'
 import {isDriveKey, optionParams} from '../qemu/config/options.js'
-import {startVm} from '../qemu/power.js'
+import {boot, endRun} from '../qemu/power.js'
+import {loadVm} from '../qemu/vm.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
 import {checkActivation} from '../storage/activation.js'
 import {parseVolumeName} from '../storage/volume-name.js'
@@ -76,10 +77,7 @@ export function restoreVm(call: Call): string {
       throw error
     }
 
-    if (pool !== undefined) addToPool(world, pool, vmid)
-    // after a live restore the VM is running, because its data was copied while it ran
-    if (call.flag('live-restore')) await startVm(world, node, vmid, task)
-    else if (call.flag('start')) autostart(call, task)
+    if (call.flag('start') && !call.flag('live-restore')) autostart(call, task)
   })
 }
 
@@ -164,8 +162,36 @@ async function restore(
     ...(contents.behaviour && {behaviour: contents.behaviour}),
   })
   if (contents.firewall) world.store.of('firewall').put(`qemu/${vmid}`, contents.firewall)
+  const pool = call.text('pool')
+  if (pool !== undefined) addToPool(world, pool, vmid)
+  if (call.flag('live-restore')) await fillWhileRunning(call, task, archive, contents)
 
   if (Number(restored['template'] ?? 0) === 1) task.log('Convert to template.')
+}
+
+/** Starts the VM, then copies its data. An error stops the VM, but keeps its disks (`pbs_live_restore` in qemu-server). */
+async function fillWhileRunning(
+  call: Call,
+  task: Task,
+  archive: VolumeRecord,
+  contents: BackupContents,
+): Promise<void> {
+  const {world, node, vmid} = call
+  if (Number(contents.config['template'] ?? 0) === 1) die('cannot do live-restore for template')
+  setLock(call, 'create')
+  task.log('starting VM for live-restore')
+  try {
+    await boot(world, loadVm(world, node, vmid), task)
+    await fill(call, task, archive, contents)
+    const damage = damageLine(archive)
+    if (damage !== undefined) die(damage)
+  } catch (error) {
+    task.log(`An error occurred during live-restore: ${errorText(error)}`)
+    endRun(world, node, vmid)
+    die('live-restore failed')
+  }
+
+  setLock(call, undefined)
 }
 
 interface Source {
@@ -210,6 +236,7 @@ async function restoreDisks(
     // A backup has no data of the cloud-init drive, so the restore allocates a new one.
     for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive)))
       made.set(key, makeDisk(call, contents, key, {size: 4 * MIB, used: 0}))
+    if (call.flag('live-restore')) return made
     const damage = damageLine(archive)
     if (damage !== undefined) {
       task.log(damage)
@@ -217,7 +244,7 @@ async function restoreDisks(
       die('exit code 1')
     }
 
-    await fill(call, task, contents)
+    await fill(call, task, archive, contents)
   } catch (error) {
     if (task.signal.aborted) throw error
     throw new PveError(500, `command '${command}' failed: ${errorText(error)}`)
@@ -251,12 +278,13 @@ function makeDisk(
   })
 }
 
-async function fill(call: Call, task: Task, {disks}: BackupContents): Promise<void> {
+async function fill(call: Call, task: Task, {format}: VolumeRecord, {disks}: BackupContents): Promise<void> {
   const sizes = Object.values(disks)
   const total = sizes.reduce((sum, {size}) => sum + size, 0)
   const data = sizes.reduce((sum, {used}) => sum + used, 0)
   if (total === 0) return
-  const limit = (call.number('bwlimit') ?? 0) * 1024
+  // `restore_proxmox_backup_archive` in qemu-server ignores the limit.
+  const limit = format.startsWith('pbs-') ? 0 : (call.number('bwlimit') ?? 0) * 1024
   const seconds = Math.max(data / DATA_SPEED + (total - data) / HOLE_SPEED, limit > 0 ? total / limit : 0)
   let lines = 0
   for (let percent = 1; percent <= 100; percent++) {

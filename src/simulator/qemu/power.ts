@@ -49,8 +49,11 @@ export async function startVm(
   })
 }
 
-/** @param wakesUp true if the memory is restored, so that the guest continues without booting */
-async function boot(world: World, guest: GuestRecord, task: Task, wakesUp = false): Promise<void> {
+/**
+ * Starts a VM whose locks the caller holds, like `vm_start_nolock`.
+ * @param wakesUp true if the memory is restored, so that the guest continues without booting
+ */
+export async function boot(world: World, guest: GuestRecord, task: Task, wakesUp = false): Promise<void> {
   const {node, vmid} = guest
   const current = isHibernated(guest) ? guest : applyPending(world, guest)
   checkMachine(world, current)

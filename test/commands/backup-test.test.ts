@@ -42,6 +42,44 @@ describe('backup test', function () {
     expect(lab.state()).to.deep.equal(before)
   })
 
+  describe('of a VM on a backup server', () => {
+    beforeEach(async () => {
+      lab = await backupTestLab()
+      await lab.given(
+        'api post /storage -d storage=pbs -d type=pbs -d server=192.0.2.8 -d datastore=main -d username=root@pam -d password=secret',
+        'backup run db --storage pbs',
+      )
+    })
+
+    it('the VM is checked during its live restore, which is then stopped and leaves nothing', async () => {
+      const {simulator} = lab.cluster
+      const before = lab.state()
+      // Timers stand still while the VM runs under its lock, so the restore cannot end by itself.
+      const {clock} = simulator.world
+      const after = clock.after.bind(clock)
+      const isCopying = () => lab.state().guests.some(({config, run}) => run && config['lock'] === 'create')
+      clock.after = (...args) => (isCopying() ? {cancel() {}} : after(...args))
+      const {first} = await test('db --exec true')
+      expect(first).to.deep.include({result: 'booted', restore: 'live', warnings: []})
+      const tasks = [...simulator.world.store.of('tasks').values()]
+      expect(tasks.find(({type}) => type === 'qmrestore')?.status).to.equal('live-restore failed')
+      expect(lab.state()).to.deep.equal(before)
+    })
+
+    it('a live restore that meets damage fails, and leaves nothing', async () => {
+      await lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid: 100, storage: 'pbs', damage: 'bit-flip'})
+      const before = lab.state()
+      const {first} = await test('db')
+      expect(first.result).to.equal('failed')
+      expect(first.reason).to.contain('unable to load chunk')
+      expect(lab.state()).to.deep.equal(before)
+    })
+
+    it('the plan warns that the bandwidth cannot be limited', async () => {
+      expect((await lab.run('backup test db --bwlimit 1MiB --dry-run')).stderr).to.contain('ignores --bwlimit')
+    })
+  })
+
   describe('on the demo cluster', () => {
     beforeEach(async () => {
       lab = await backupTestLab()

@@ -6,7 +6,7 @@ import type {BackupJob} from '../job/job.js'
 const RESTORE_KIB_PER_SECOND = 50 * 1024
 const MAX_LOG_LINES = 2
 const LOG_CAUSE =
-  /premature end|checksum|crc error|corrupt|unexpected e(?:nd|of)|short vma|wrong magic|chunk.*failed|failed to exec/i
+  /premature end|checksum|crc error|corrupt|unexpected e(?:nd|of)|short vma|wrong magic|chunk.*failed|failed to exec|error occurred during live-restore/i
 
 /**
  * Returns the VMIDs that a test guest must not get. Deleting it would remove its VMID from the jobs, and a job that

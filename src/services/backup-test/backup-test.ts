@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {AuditFacts} from '../../domain/audit/facts.js'
 import type {Claim, Claims} from '../../domain/backup-test/claim.js'
 import {estimateRestoreMs, jobConflict, reservedVmids} from '../../domain/backup-test/rules.js'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -104,7 +105,7 @@ export class BackupTestService extends Service {
       makePlan<readonly TestPreview[], TestRun>({
         preview: planned.map((test) => previewOf(test)),
         changes: planned.some(({plan}) => plan.isOk()),
-        warnings: warningsOf(facts),
+        warnings: [...warningsOf(facts), ...bandwidthWarnings(planned)],
         apply: () => ResultAsync.fromSafePromise(this.testAll(planned, facts)).map((tests) => ({tests})),
       }),
     )
@@ -272,6 +273,17 @@ function previewOf({plan: planned, subject}: PlannedTest): TestPreview {
     storages: plan.storages.map(({bytes = 0, storage}) => ({storage, bytes})),
     restore: request.live ? 'live' : 'full',
   }
+}
+
+function bandwidthWarnings(planned: readonly PlannedTest[]): string[] {
+  const isIgnored = planned.some(({plan}) => {
+    if (plan.isErr()) return false
+    const {backup, request, type} = plan.value.prepared
+    return Boolean(request.bandwidthKib) && type === 'qemu' && parseBackupVolume(backup.volume)?.server === true
+  })
+  return isIgnored
+    ? ['Proxmox VE ignores --bwlimit for VMs on Proxmox Backup Server. Use a traffic control rule on that server']
+    : []
 }
 
 function warningsOf({jobs, unlisted}: AuditFacts): string[] {

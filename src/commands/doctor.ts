@@ -1,7 +1,7 @@
 import {BaseCommand} from '../cli/base-command.js'
 import {findingsText, paintSeverities} from '../cli/doctor/text.js'
 import {choicesFlag, durationFlag} from '../cli/flags.js'
-import {lastTests} from '../cli/restore-test/history.js'
+import {lastTests} from '../cli/backup-test/history.js'
 import type {Finding, Severity} from '../domain/doctor/finding.js'
 import {EXIT_CODES} from '../domain/failure.js'
 import type {CheckName} from '../services/doctor/checks.js'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import type {Browser} from 'playwright-core'
-import {reportHtml} from '../../src/cli/restore-test/report.js'
+import {reportHtml} from '../../src/cli/backup-test/report.js'
 import {backup} from '../helpers/audit-facts.js'
 import {backupTest} from '../helpers/backup-tests.js'
 import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/browser.js'

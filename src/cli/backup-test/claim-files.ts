@@ -5,7 +5,7 @@ import path from 'node:path'
 import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 
-import type {Claim, Claims} from '../../domain/backup-test/claim.js'
+import type {Claim, Claims} from '../../domain/restore-test/claim.js'
 import type {Failure} from '../../domain/failure.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {isAlive, processIdentity} from '../../config/process/identity.js'

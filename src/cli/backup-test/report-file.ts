@@ -19,7 +19,7 @@ export async function checkWritable(command: BaseCommand, file: string): Promise
 
 /** Writes the HTML report. An earlier file is replaced only by a complete one. */
 export async function writeReport(command: BaseCommand, file: string, tests: readonly BackupTest[]): Promise<void> {
-  const {reportHtml} = await import('../restore-test/report.js')
+  const {reportHtml} = await import('./report.js')
   const html = reportHtml(tests, {cluster: (await command.settings()).name, now: command.runtime.now()})
   const {path, sink} = await command.unwrap(localSink(command.runtime, file, REPORT_NAME))
   await sink.write(Buffer.from(html))

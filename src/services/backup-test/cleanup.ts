@@ -1,5 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-import {isClaimedRestore, type Claim} from '../../domain/backup-test/claim.js'
+import {isClaimedRestore, type Claim} from '../../domain/restore-test/claim.js'
 import type {Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {parseTags, type Guest} from '../../domain/guest.js'

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {reasonOf} from '../../domain/backup-test/rules.js'
+import {reasonOf} from '../../domain/restore-test/rules.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'

@@ -1,5 +1,6 @@
-import type {ClusterFacts} from '../audit/facts.js'
+import type {Backup} from '../backup/backup.js'
 import {failure, type Failure} from '../failure.js'
+import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
 
 /** A cautious restore speed: half of a gigabit link. */
@@ -8,15 +9,17 @@ const MAX_LOG_LINES = 2
 const LOG_CAUSE =
   /premature end|checksum|crc error|corrupt|unexpected e(?:nd|of)|short vma|wrong magic|chunk.*failed|failed to exec|error occurred during live-restore/i
 
+interface VmidUsers {
+  readonly backups: readonly Backup[]
+  readonly guests: readonly Guest[]
+  readonly jobs?: readonly BackupJob[]
+}
+
 /**
  * Returns the VMIDs that a test guest must not get. Deleting it would remove its VMID from the jobs, and a job that
  * backed it up would prune the backups with that VMID.
  */
-export function reservedVmids({
-  backups,
-  guests,
-  jobs = [],
-}: Pick<ClusterFacts, 'backups' | 'guests' | 'jobs'>): Set<number> {
+export function reservedVmids({backups, guests, jobs = []}: VmidUsers): Set<number> {
   return new Set([
     ...[...guests, ...backups].flatMap(({vmid}) => vmid ?? []),
     ...jobs.flatMap(({exclude, vmids = []}) => [...vmids, ...exclude]),

@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../failure.js'
 import type {GuestType} from '../guest.js'
-import {RESTORE_TASKS} from '../restore-test/test-guest.js'
+import {RESTORE_TASKS} from './test-guest.js'
 import type {TaskSummary} from '../task/task.js'
 
 /** The restore request follows its claim at once. This allows for retries, and for nodes whose clocks differ. */

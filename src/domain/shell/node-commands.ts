@@ -134,6 +134,7 @@ export function testVmRestore(testVmids: string, pool: string): NodeOperation {
     rest: [
       ['--(?:name|storage|tags)', String.raw`\w[\w.;+-]*`],
       ['--(?:onboot|protection)', '0'],
+      ['--boot', 'order=[a-z0-9;]+'],
       ['--pool', pool],
       ['--unique', '1'],
       [String.raw`--net\d+`, String.raw`(?=.*,link_down=1(?:,|$))\w[\w=:.,;-]*`],

@@ -8,6 +8,7 @@ import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import {
+  bootOverrides,
   canLiveRestore,
   connections,
   containerOverrides,
@@ -156,6 +157,7 @@ export class TestGuests extends Service {
         storage: {from: new Map(), ...defined({all: storage})},
         options: {
           ...(type === 'lxc' ? containerOverrides(saved) : virtualDeviceOverrides(type, saved)),
+          ...(type === 'qemu' && bootOverrides(saved)),
           ...label,
           // A protected guest could not be deleted after the test.
           protection: '0',

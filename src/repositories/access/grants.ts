@@ -45,21 +45,25 @@ export class GrantRepository {
     )
   }
 
+  /** The users that the login may see, with their tokens; `GET /access/users`. */
+  users(): ResultAsync<Fields[], Failure> {
+    return requestAndParse('list the users', () => this.connection.api.access.users.$get({full: true}), records)
+  }
+
   /** Names of all users, groups or tokens; `GET /access/groups`, `GET /access/users`. */
   subjects(type: SubjectType): ResultAsync<string[], Failure> {
     if (type === 'group')
       return requestAndParse('list the groups', () => this.connection.api.access.groups.$get(), records).map(
         namesAt('groupid'),
       )
-    return requestAndParse('list the users', () => this.connection.api.access.users.$get({full: true}), records).map(
-      (users) =>
-        type === 'user'
-          ? namesAt('userid')(users)
-          : users.flatMap(({tokens, userid}) =>
-              (Array.isArray(tokens) ? (tokens as Fields[]) : []).map(
-                ({tokenid}) => `${String(userid)}!${String(tokenid)}`,
-              ),
+    return this.users().map((users) =>
+      type === 'user'
+        ? namesAt('userid')(users)
+        : users.flatMap(({tokens, userid}) =>
+            (Array.isArray(tokens) ? (tokens as Fields[]) : []).map(
+              ({tokenid}) => `${String(userid)}!${String(tokenid)}`,
             ),
+          ),
     )
   }
 }

@@ -2,6 +2,7 @@ import {err, ok, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {isRealAddress, type Matcher, type NotificationSetup} from '../../domain/job/notifications.js'
 import type {Connection} from '../../proxmox/connection.js'
+import {GrantRepository} from '../access/grants.js'
 import {asFlag, asText, records, requestAndParse, type Fields} from '../reply.js'
 
 /** The routing of notifications: `/cluster/notifications`. */
@@ -10,14 +11,13 @@ export class NotificationRepository {
 
   /** Fails with `permission` without Mapping.Audit on `/mapping/notifications`. */
   setup(): ResultAsync<NotificationSetup, Failure> {
-    const {access, cluster} = this.connection.api
-    const {notifications} = cluster
+    const {notifications} = this.connection.api.cluster
     return ResultAsync.combine([
       requestAndParse('list the notification matchers', () => notifications.matchers.$get(), records),
       requestAndParse('list the notification targets', () => notifications.targets.$get(), records),
       requestAndParse('list the sendmail targets', () => notifications.endpoints.sendmail.$get(), records),
       requestAndParse('list the SMTP targets', () => notifications.endpoints.smtp.$get(), records),
-      requestAndParse('list the users', () => access.users.$get(), records),
+      new GrantRepository(this.connection).users(),
     ] as const)
       .map(([matchers, targets, sendmail, smtp, users]): NotificationSetup => {
         const silent = [...sendmail, ...smtp].filter((target) => !hasRecipient(target, users)).map(({name}) => name)

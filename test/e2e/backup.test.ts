@@ -150,15 +150,15 @@ for (const pveVersion of RELEASES) {
       expect((await backup('show', 'git@latest')).exitCode).to.equal(5)
     })
 
-    it("keeps older backups on request, even if the storage's retention would delete them", async () => {
+    it("applies the storage's retention only with --prune", async () => {
       const nas = stores().of('storages').get('nas')!
       const config = {...nas.config, 'prune-backups': 'keep-last=1'}
       stores()
         .of('storages')
         .put('nas', {...nas, config})
-      for (const _ of [1, 2]) await made('scratch', '--storage', 'nas', '--no-prune')
+      for (const _ of [1, 2]) await made('scratch', '--storage', 'nas')
       expect((await backup('list', 'scratch')).result).to.have.length(2)
-      await made('scratch', '--storage', 'nas')
+      await made('scratch', '--storage', 'nas', '--prune')
       expect((await backup('list', 'scratch')).result).to.have.length(1)
     })
 

@@ -57,7 +57,7 @@ describe(`the life of a container on ${IS_SIMULATED ? 'the simulator' : liveSett
   })
 
   it('the container is backed up', async () => {
-    await homelab(`backup run ${original} --storage ${BACKUP_STORAGE} --notes ${original} --no-prune`)
+    await homelab(`backup run ${original} --storage ${BACKUP_STORAGE} --notes ${original}`)
     const backups = await ownBackups()
     expect(backups).to.have.length(1)
     backup = backups[0]!

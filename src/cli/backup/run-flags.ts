@@ -37,8 +37,9 @@ export const backupRequestFlags = {
   }),
   prune: Flags.boolean({
     allowNo: true,
-    default: true,
-    description: "After the backup, delete old backups according to the storage's retention policy.",
+    default: false,
+    description:
+      "After the backup, delete old backups according to the storage's retention policy. This can delete the backups of a backup job, too.",
   }),
 }
 

@@ -47,9 +47,8 @@ export function warning(code: AuditCode, reason: string, remedy: Remedy = {}): F
   return {code, severity: 'warning', reason, ...remedy}
 }
 
-/** A backup that deletes none. The storage's retention could otherwise remove the job's backups. */
 export function backUpNow(storage: string): Fix {
-  return (guests) => ['backup', 'run', ...guests, '--storage', storage, '--no-prune']
+  return (guests) => ['backup', 'run', ...guests, '--storage', storage]
 }
 
 export function changeJob({id}: {readonly id: string}, ...flags: readonly string[]): Fix {

@@ -1,11 +1,12 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {excludedDisks, type ExcludedDisk} from '../../domain/backup/coverage.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import type {StorageState} from '../../repositories/storage/node-storages.js'
+import {BackupChangeService} from './change.js'
 import {BackupSubmission, type BackupRequest} from './send.js'
 import {backupFacts, type Attempt, type BackupMade, BackupVerification} from './verify.js'
 import {BackupWatch} from './watch.js'
@@ -21,6 +22,7 @@ import {StorageCheck} from '../storage/check.js'
 const MAX_MOVES = 4
 /** The lock that a running backup holds. Unlike other locks, it is released when that backup ends. */
 const BACKUP_LOCK = 'backup'
+const UNPROTECT = 'homelab proxmox backup protect --off'
 
 /** A backup as `--dry-run` prints it. */
 export interface BackupPreview extends Pick<Guest, 'name' | 'node' | 'type' | 'vmid'> {
@@ -50,6 +52,7 @@ export class BackupRunService extends Service {
   readonly #turns = new NodeLimit(1)
 
   private readonly backups = this.pve.repository(BackupRepository)
+  private readonly changes = this.pve.service(BackupChangeService)
   private readonly submission = this.pve.service(BackupSubmission)
   private readonly verification = this.pve.service(BackupVerification)
   private readonly releases = this.pve.service(ReleaseGate)
@@ -140,21 +143,33 @@ export class BackupRunService extends Service {
     const sent = await this.submission.send(guest, state, request, known, options)
     if (sent.isErr()) return err(sent.error)
     if (sent.value === undefined) return ok('moved')
-    const first = await this.submission.findEarlierTask(guest, sent.value, known)
+    const {isTemporarilyProtected, upid: ours} = sent.value
+    const first = await this.submission.findEarlierTask(guest, ours, known)
     if (first !== undefined) {
       // Another client started its backup first. Cancel ours, which is still queued.
-      await this.submission.cancel(sent.value, guest, options)
+      await this.submission.cancel(ours, guest, options)
       return join(first)
     }
 
-    if (options.detach === true) return ok({...backupFacts(guest, state), upid: sent.value})
+    if (options.detach === true) return ok({...backupFacts(guest, state), upid: ours})
     const what = `backup of ${guestLabel(guest)}`
     options.onStep?.({text: what})
-    const ended = await this.watch.wait(sent.value, guest.vmid, what, options)
+    const ended = await this.watch.wait(ours, guest.vmid, what, options)
     const made = ended.isErr()
-      ? await this.verification.verifyAfterNodeLoss(guest, state, before, sent.value, ended.error)
+      ? await this.verification.verifyAfterNodeLoss(guest, state, before, ours, ended.error)
       : await this.verification.verifyResult(guest, state, before, ended.value)
-    return made.map(complete)
+    return (isTemporarilyProtected ? await this.unprotect(made, guest, state) : made).map(complete)
+  }
+
+  /** Removes the temporary protection of a new backup. If that fails, the backup succeeds with a warning. */
+  private async unprotect(made: Attempt<BackupMade>, guest: Guest, state: StorageState): Promise<Attempt<BackupMade>> {
+    if (made.isErr()) return err(withProtectionHint(made.error, guest, state))
+    if (made.value === 'moved') return made
+    const {volume, warnings = []} = made.value
+    const changed = await this.changes.protect({...made.value, protected: true, shared: state.shared}, false)
+    if (changed.isOk()) return made
+    const warning = `the backup is still protected (${changed.error.message}). To let it expire: ${UNPROTECT} ${shellWord(volume)}`
+    return ok({...made.value, warnings: [...warnings, warning]})
   }
 
   /** The current state of the guest, of the storage, and the backup tasks on the node. */
@@ -211,6 +226,18 @@ export class BackupRunService extends Service {
   private async defaultStorage(node: string): Promise<string> {
     return (await this.backups.defaults(node)).map(({storage}) => storage).unwrapOr(undefined) ?? 'local'
   }
+}
+
+/** Explains the temporary protection if it caused a failure, or may outlast the command. */
+function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageState): Failure {
+  if (failed.message.includes('number of protected backups')) {
+    const hint = `Without Datastore.Allocate on ${storage}, a backup beyond the retention limit must be protected while it is made. Delete or unprotect a protected backup, or raise max-protected-backups. To list the backups: homelab proxmox backup list ${vmid}`
+    return {...failed, hint}
+  }
+
+  if (!isOutcomeUnknown(failed)) return failed
+  const hint = `If the backup completes, it stays protected. To let it expire: ${UNPROTECT} VOLUME`
+  return {...failed, hint: [failed.hint, hint].filter(Boolean).join('. ')}
 }
 
 function locked(guest: Guest, lock: string): Failure {

@@ -1,11 +1,13 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
+import {KEEP_RULES, parseRetention} from '../../domain/backup/retention.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {BackupRepository, type VzdumpOptions} from '../../repositories/storage/backups.js'
 import type {StorageState} from '../../repositories/storage/node-storages.js'
+import type {ApplyOptions} from '../operation/plan.js'
 import {startTask} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -18,13 +20,62 @@ export interface BackupRequest extends Omit<VzdumpOptions, 'storage' | 'vmid'> {
   readonly storage?: string
 }
 
+/** A backup task that has been started. */
+export interface SentBackup {
+  readonly upid: string
+  /** Set if the backup is protected only to get past the storage's limit. The caller must unprotect it. */
+  readonly isTemporarilyProtected?: true
+}
+
 /** Starts backups, so that each guest has only one task at a time. */
 export class BackupSubmission extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
   private readonly tasks = this.pve.service(TaskService)
 
-  /** @returns the UPID; undefined if the guest is not on the node, so that nothing was started */
+  /**
+   * Starts a backup. With `remove: false`, it deletes no other backup, whatever the storage's retention and the login's
+   * privileges (docs/proxmox/backups.md, "Pruning"). Fails with `permission` if that needs temporary protection, and the
+   * caller does not wait.
+   * @returns undefined if the guest is not on the node, so that nothing was started
+   */
   async send(
+    guest: Guest,
+    state: StorageState,
+    request: BackupRequest,
+    known: ReadonlySet<string>,
+    options: ApplyOptions,
+  ): Promise<Result<SentBackup | undefined, Failure>> {
+    const start = async (variant: BackupRequest) =>
+      (await this.start(guest, state, variant, known, options)).map((upid) => (upid === undefined ? undefined : {upid}))
+    const {remove, ...rest} = request
+    if (remove !== false || request.protected === true) return start(request)
+
+    const keepingAll = await start({...rest, 'prune-backups': 'keep-all=1'})
+    if (keepingAll.isOk() || keepingAll.error.kind !== 'permission') return keepingAll
+    // Protection is the last resort: a storage limits protected backups too, and a killed client cannot remove it.
+    if (!(await this.isAtLimit(guest, state))) return start(request)
+    if (options.detach === true) {
+      return fail('permission', `${guestLabel(guest)} has reached the backup limit of storage ${state.storage}`, {
+        hint: 'Omit --no-wait, add --protected or --prune, or grant Datastore.Allocate on the storage',
+        details: {reason: 'backup-limit', vmid: guest.vmid, storage: state.storage},
+      })
+    }
+
+    const started = await start({...request, protected: true})
+    return started.map((sent) => sent && {...sent, isTemporarilyProtected: true})
+  }
+
+  /** True if vzdump would refuse another unprotected backup with `remove=0`, or if that is unknown. */
+  private async isAtLimit({node, vmid}: Guest, {storage}: StorageState): Promise<boolean> {
+    const rules = await this.backups.defaults(node, storage).andThen(({keep = 'keep-all=1'}) => parseRetention(keep))
+    if (rules.isErr()) return true
+    const limit = KEEP_RULES.reduce((sum, rule) => sum + (rules.value[rule] ?? 0), 0)
+    if (limit === 0) return false
+    const listed = await this.backups.list(node, storage, vmid)
+    return listed.isErr() || listed.value.filter((backup) => !backup.protected).length >= limit
+  }
+
+  private async start(
     guest: Guest,
     {storage, type}: StorageState,
     {compress, fleecing, remove, ...options}: BackupRequest,
@@ -32,26 +83,18 @@ export class BackupSubmission extends Service {
     waitOptions: WaitOptions,
   ): Promise<Result<string | undefined, Failure>> {
     const {node, vmid} = guest
-    const run = (pruning: Pick<VzdumpOptions, 'prune-backups' | 'remove'>) =>
+    const start = () =>
       this.backups.run(node, {
         ...options,
-        ...pruning,
         vmid,
         storage,
         // A backup server compresses by itself, and only VMs support fleecing.
         ...defined({
+          remove,
           compress: type === 'pbs' ? undefined : compress,
           fleecing: guest.type === 'qemu' ? fleecing : undefined,
         }),
       })
-    // Without `keep-all`, the server refuses an unprotected backup once the storage has its maximum number. `keep-all`
-    // needs an extra privilege.
-    const start = () =>
-      remove === false && options.protected !== true
-        ? run({'prune-backups': 'keep-all=1'}).orElse((failed) =>
-            failed.kind === 'permission' ? run({remove}) : err(failed),
-          )
-        : run(defined({remove}))
     // The server accepts duplicate backup requests, so retry only if no backup has started.
     const mayRepeat = async () =>
       (await this.taskList.list(node, {type: 'vzdump', vmid}))

@@ -71,7 +71,7 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
   })
   const autopilot = new StubAutopilot({
     connect: async () => ok(pve),
-    state: {runs: () => [{id: RUN}], rootId: () => undefined},
+    state: {runs: () => [{id: RUN}], rootId: () => undefined, setRootId() {}},
   })
   const target = copy === undefined ? primaryTarget(DEFAULTS, db) : {name: 'db@copy', service: db, destination: copy}
   const destination = (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()
@@ -131,15 +131,6 @@ describe('a Proxmox storage', () => {
     const {store, vzdump} = await setUp({copy: copyDestination('copy', {storage: 'usb'})})
     await store()
     expect(vzdump.firstCall.args[1]).to.include({storage: 'usb'})
-  })
-
-  it('leaves pruning to the storage if the login lacks Datastore.Allocate', async () => {
-    for (const permissions of [{'/storage/nas': {'Datastore.AllocateSpace': 1}}, {}]) {
-      const {destination, store, vzdump} = await setUp({permissions})
-      await store()
-      expect(vzdump.firstCall.args[1]).not.to.have.property('remove')
-      expect((await destination.list({known: [GONE]}))._unsafeUnwrap().prunesItself).to.equal(true)
-    }
   })
 
   for (const [definition, prunesItself] of [

@@ -70,7 +70,7 @@ function setUp({
   const submission = pve.stub(BackupSubmission)
   submission.send.callsFake(async ({node, vmid}) => {
     did.push(`${vmid} on ${node}`)
-    return sent === 'nothing' ? ok(undefined) : sent === undefined ? ok('ours') : err(sent)
+    return sent === 'nothing' ? ok(undefined) : sent === undefined ? ok({upid: 'ours'}) : err(sent)
   })
   submission.findEarlierTask.callsFake(async () => earlier)
   submission.cancel.callsFake(async (upid) => void did.push(`withdraw ${upid}`))

@@ -302,9 +302,11 @@ describe('starting a backup', () => {
     startedAt: '',
   })
   const send = async (pve: StubPve, wish: object, {guest = db, type = 'nfs'} = {}) =>
-    pve
-      .service(BackupSubmission)
-      .send(guest, {...nas, type}, {mode: 'snapshot', ...wish}, new Set([task(1).upid]), {deadline: 1e9})
+    (
+      await pve
+        .service(BackupSubmission)
+        .send(guest, {...nas, type}, {mode: 'snapshot', ...wish}, new Set([task(1).upid]), {deadline: 1e9})
+    ).map((sent) => sent?.upid)
 
   it('sends the options that suit the storage and the guest', async () => {
     for (const [wish, where, sent] of [
@@ -324,9 +326,12 @@ describe('starting a backup', () => {
 
   it('keeps older backups with another option if the login may not use the first', async () => {
     const {backups, pve} = setUp()
+    backups.defaults.returns(okAsync({keep: 'keep-all=1'}))
     backups.run.callsFake(inTurn<string>(failure('permission', 'no'), UPID))
     expect((await send(pve, {remove: false}))._unsafeUnwrap()).to.equal(UPID)
-    expect(backups.run.lastCall.args[1]).to.include({remove: false}).and.not.to.have.property('prune-backups')
+    expect(backups.run.lastCall.args[1])
+      .to.include({remove: false})
+      .and.not.to.have.any.keys('prune-backups', 'protected')
     backups.run.resetHistory()
     backups.run.callsFake(inTurn<string>(failure('permission', 'no')))
     expect((await send(pve, {remove: true}))._unsafeUnwrapErr().kind).to.equal('permission')

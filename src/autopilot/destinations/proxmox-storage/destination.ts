@@ -57,10 +57,6 @@ function describe(context: StorageContext): Async<string> {
     const guest = yield* reachableGuest(reads, service)
     const storage = yield* storageOf(context, guest)
     yield* reads.checkStorage(guest.node, storage)
-    const description = `storage ${storage} (${guestLabel(guest)} on ${guest.node})`
-    if (await reads.mayKeepAll(storage)) return ok(description)
-    return ok(
-      `${description}; the storage's own retention rules will delete old backups, because overriding them needs the Datastore.Allocate privilege`,
-    )
+    return ok(`storage ${storage} (${guestLabel(guest)} on ${guest.node})`)
   })
 }

@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, failAsync} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
+import {BackupChangeService} from '../../../services/backup/change.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {BackupRunService} from '../../../services/backup/run.js'
 import type {BackupRequest} from '../../../services/backup/send.js'
@@ -108,14 +109,16 @@ function removeDamaged(context: StorageContext, damaged: Receipt | undefined): A
 /** Runs vzdump unless the storage already has the backup of this run, as it may after an interruption. */
 function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVolume; warnings: readonly string[]}> {
   const {guest, ignored, run, storage, waitOptions} = dump
-  const {pve} = context
+  const {autopilot, pve, reads} = context
   return safeTry(async function* () {
-    const request = await requestOf(context, dump)
+    const request = requestOf(context, dump)
     let warnings: readonly string[] = []
     for (let attempts = 0; ; attempts++) {
       const laterWarnings = yield* waitForRunningBackups(context, dump)
       const {backups} = yield* pve.service(BackupInventoryService).list({storages: [storage]}, [guest])
-      const volume = markedVolumes(context, backups).find((marked) => marked.run === run && marked.volume !== ignored)
+      const volumes = markedVolumes(context, backups).filter((marked) => marked.volume !== ignored)
+      await endTemporaryProtection(context, volumes)
+      const volume = volumes.find((marked) => marked.run === run)
       if (volume !== undefined) return ok({volume, warnings: attempts === 0 ? laterWarnings : warnings})
       if (attempts === MAX_ATTEMPTS) {
         return fail('task-failed', `storage ${storage} has no new backup of ${guestLabel(guest)}`, {
@@ -124,13 +127,32 @@ function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVol
         })
       }
 
+      if (!(await reads.mayKeepAll(storage))) autopilot.state.setRootId(protectedRunKey(context), run)
       const made = yield* await pve.service(BackupRunService).run(guest, request, waitOptions)
       warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? [])] : []
     }
   })
 }
 
-async function requestOf({destination, reads, service}: StorageContext, {run, storage}: Dump): Promise<BackupRequest> {
+/** The state key of the run whose backup `BackupRunService` may have protected temporarily. */
+function protectedRunKey({name}: StorageContext): string {
+  return `temporarily protected ${name}`
+}
+
+/**
+ * Unprotects the backup of a run that was interrupted before it could do so. Such backups would never expire, and would
+ * use up the storage's `max-protected-backups`.
+ */
+async function endTemporaryProtection(context: StorageContext, volumes: readonly MarkedVolume[]): Promise<void> {
+  const {autopilot, pve} = context
+  const run = autopilot.state.rootId(protectedRunKey(context))
+  if (run === undefined || run === '') return
+  const volume = volumes.find((marked) => marked.run === run && marked.protected)
+  const ended = volume === undefined ? ok() : await pve.service(BackupChangeService).protect(volume, false)
+  if (ended.isOk()) autopilot.state.setRootId(protectedRunKey(context), '')
+}
+
+function requestOf({destination, service}: StorageContext, {run, storage}: Dump): BackupRequest {
   const notes = `{{guestname}} ${markOf(run, service.name)}`
   return {
     storage,
@@ -139,7 +161,7 @@ async function requestOf({destination, reads, service}: StorageContext, {run, st
     'notes-template': destination.isPrimary ? notes : `${notes} copy on ${storage}`,
     // Turn off Proxmox VE's own pruning of old backups. The autopilot prunes them only after it has checked the new
     // backup.
-    ...((await reads.mayKeepAll(storage)) && {remove: false}),
+    remove: false,
   }
 }
 

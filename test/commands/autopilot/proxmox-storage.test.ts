@@ -224,6 +224,14 @@ describe('guest backups on a simulated Proxmox storage', () => {
       expect(fresh.id).not.to.equal(damaged.id)
     })
 
+    it('keeps a damaged copy if its replacement fails', async () => {
+      const {receipt} = await lab.backUp(scratch)
+      const damaged = (await copy(receipt))._unsafeUnwrap().receipt
+      lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
+      expect((await copy(receipt, damaged)).isErr()).to.equal(true)
+      await done('backup', 'show', damaged.id)
+    })
+
     it('does not make a copy from a guest that took over the VMID', async () => {
       const {receipt} = await lab.backUp(scratch)
       await replaceScratch()

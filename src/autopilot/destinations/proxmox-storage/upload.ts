@@ -1,5 +1,5 @@
-import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-import {markOf} from '../../../domain/backup/autopilot-mark.js'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {markOf, runIn} from '../../../domain/backup/autopilot-mark.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync} from '../../../domain/failure.js'
@@ -20,6 +20,7 @@ import {checksumOfVolume} from '../../hypervisors/proxmox/volume-files.js'
 import {copyTargets} from '../../settings/target.js'
 import {
   deleteVolume,
+  findVolume,
   isOnBackupServer,
   isProxmoxStorage,
   listedOf,
@@ -41,7 +42,7 @@ interface Dump {
   readonly storage: string
   readonly run: string
   /**
-   * The ID of a damaged backup that the new one replaces. It may still be on the storage, so skip it when looking for
+   * The ID of a damaged backup that the new one replaces. It is still on the storage, so skip it when looking for
    * the new backup.
    */
   readonly ignored: string | undefined
@@ -62,10 +63,11 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
         const guest = yield* reachableGuest(context.reads, context.service)
         const storage = yield* storageOf(context, guest)
         if (native.ref !== undefined) yield* checkOriginal(context, guest, native.ref)
-        const ignored = yield* removeDamaged(context, replaces)
+        const ignored = replaces?.id
         const waitOptions = taskOptions(context.autopilot, onTask)
         const {volume, warnings} = yield* dumpOnce(context, {guest, storage, run, ignored, waitOptions})
         stored = {volume, checksum: await checksumForCopies(context, volume)}
+        if (replaces !== undefined) await removeReplaced(context, replaces)
         return ok({sizeBytes: volume.sizeBytes ?? 0, warnings})
       }),
 
@@ -95,15 +97,13 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
 }
 
 /**
- * Deletes a damaged backup from a Proxmox storage. If the backup is protected or the storage is immutable, keeps the
- * backup and returns its ID.
+ * Deletes a damaged backup whose replacement exists, if the autopilot made it. A refusal does not fail the new backup:
+ * the damaged one may be protected, or the backup server may not allow deletion.
  */
-function removeDamaged(context: StorageContext, damaged: Receipt | undefined): Async<string | undefined> {
-  if (damaged === undefined) return okAsync(undefined)
-  if (context.destination.isImmutable) return okAsync(damaged.id)
-  return deleteVolume(context, damaged.id)
-    .map((): string | undefined => undefined)
-    .orElse((failed) => (failed.kind === 'protected' ? ok(damaged.id) : err(failed)))
+async function removeReplaced(context: StorageContext, {id, run}: Receipt): Promise<void> {
+  if (context.destination.isImmutable) return
+  const volume = await findVolume(context, id).unwrapOr(undefined)
+  if (runIn(volume?.notes, context.service.name) === run) await deleteVolume(context, id).unwrapOr(undefined)
 }
 
 /** Runs vzdump unless the storage already has the backup of this run, as it may after an interruption. */

@@ -208,6 +208,11 @@ export interface Listed {
    * does.
    */
   readonly isVerified?: true
+  /**
+   * Set if only the destination's server can verify the backup, as with Proxmox Backup Server. The listed size is then
+   * ignored, because it changes with the notes and the verification result. A pending verification is not a fault.
+   */
+  readonly serverVerification?: 'done' | 'pending'
   /** Set if the destination refuses to delete the backup. */
   readonly isProtected?: true
 }

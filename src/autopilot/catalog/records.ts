@@ -86,7 +86,8 @@ export interface Damage {
 
 /** The measured size and checksum of a stored backup, to compare with the values recorded when it was made. */
 export interface Measurement {
-  readonly sizeBytes: number
+  /** Absent if the size says nothing about the backup's integrity. */
+  readonly sizeBytes?: number | undefined
   readonly checksum?: string | undefined
   /**
    * A value that changes whenever the stored backup is modified, for example its size combined with its ctime. Absent
@@ -128,6 +129,8 @@ export interface Replica {
    * Absent if it is not protected.
    */
   readonly protection?: 'hold' | 'user' | undefined
+  /** See `Listed.serverVerification`. */
+  readonly serverVerification?: 'done' | 'pending' | undefined
   /** Set if the user has acknowledged that the backup is damaged. */
   readonly isAcknowledged?: true | undefined
 }

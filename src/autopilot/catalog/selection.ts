@@ -55,20 +55,22 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
   const backup = {...replica.receipt, service}
   if (condition === 'missing') return undefined
   if (condition === 'damaged') return {...backup, state: 'damaged', ...(isUncertain && {mayBeIntact: true})}
-  return {...backup, state: condition === 'intact' ? 'verified' : 'unverified'}
+  const isVerified = condition === 'intact' && replica.serverVerification !== 'pending'
+  return {...backup, state: isVerified ? 'verified' : 'unverified'}
 }
 
 /**
  * Builds a `Backup` for a backup that was found at a destination, but belongs to another machine, config file or guest.
  * The state database has no record of such backups.
  */
-export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
+export function foreignBackup(service: string, listed: Listed, from: string): Backup {
+  const {damage, isAuthentic, origin, receipt, serverVerification} = listed
   const backup = {...receipt, service, from}
   if (damage?.isUncertain === true)
     return {...backup, state: 'damaged', mayBeIntact: true, ...(!isAuthentic && {isAlsoUnknown: true})}
   if (damage !== undefined) return {...backup, state: 'damaged'}
   if (receipt.wasRejected) return {...backup, state: 'unverified'}
-  if (isAuthentic) return {...backup, state: 'verified'}
+  if (isAuthentic) return {...backup, state: serverVerification === 'pending' ? 'unverified' : 'verified'}
   return {...backup, state: 'unknown', ...(origin === undefined && {isUnsigned: true})}
 }
 

@@ -157,7 +157,7 @@ function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readon
   const {id} = receipt
   if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum)
     return {message: `${id} was replaced by another backup with the same ID`}
-  return sizeBytes === receipt.sizeBytes
+  return sizeBytes === undefined || sizeBytes === receipt.sizeBytes
     ? undefined
     : {message: `backup ${id} has ${sizeBytes} bytes instead of ${receipt.sizeBytes}`}
 }

@@ -8,7 +8,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {maxBackupAge} from '../catalog/schedule.js'
-import {knownBackups} from '../jobs/backups.js'
+import {assess} from '../catalog/verdict.js'
 import {primaryTargets} from '../settings/target.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../nodes/service.js'
 import {bootId} from '../../config/process/identity.js'
@@ -27,7 +27,8 @@ export async function nodeUpgradeService(
   const {installation, programs, settings, timing} = autopilot
   const pve = await autopilot.cluster()
   if (pve.isErr()) return err(pve.error)
-  const backups = primaryTargets(settings).flatMap((target) => knownBackups(autopilot, target))
+  const replicas = primaryTargets(settings).flatMap((target) => autopilot.catalog.replicas(target))
+  const suspects = replicas.filter((replica) => assess(replica).condition !== 'intact')
   return pve.map(
     (connected) =>
       new NodeUpgradeService(connected, {
@@ -42,7 +43,7 @@ export async function nodeUpgradeService(
         },
         waitOptions: () => installation.waitOptions(TIMEOUT_MS),
         maxBackupAgeSeconds: maxBackupAge(settings, timing.now()),
-        suspectBackups: new Set(backups.filter((backup) => backup.state !== 'verified').map(({id}) => id)),
+        suspectBackups: new Set(suspects.map(({receipt}) => receipt.id)),
       }),
   )
 }

@@ -125,8 +125,9 @@ export function isManaged({settings, state}: Autopilot, {computer, configFile, r
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
 }
 
-export function measurementOf({fingerprint, receipt}: Listed): Measurement {
-  return {sizeBytes: receipt.sizeBytes, checksum: receipt.checksum, fingerprint}
+export function measurementOf({fingerprint, receipt, serverVerification}: Listed): Measurement {
+  const sizeBytes = serverVerification === undefined ? receipt.sizeBytes : undefined
+  return {sizeBytes, checksum: receipt.checksum, fingerprint}
 }
 
 /**
@@ -186,10 +187,10 @@ function withLaterChanges(listing: Listing, before: readonly Replica[], after: r
 }
 
 function recordListed({catalog, timing}: Autopilot, target: Target, listed: Listed, known: Replica | undefined): void {
-  const {damage, isProtected, isVerified, objectId, receipt} = listed
+  const {damage, isProtected, isVerified, objectId, receipt, serverVerification} = listed
   const at = timing.now()
   const protection = isProtected ? (known?.protection ?? 'user') : undefined
-  const replica: Replica = {receipt, observations: [], ...known, objectId, protection}
+  const replica: Replica = {receipt, observations: [], ...known, objectId, protection, serverVerification}
   const seen: Observation[] = [{kind: 'listed', at, ...measurementOf(listed), damage}]
   const after = (): ReturnType<typeof assess> =>
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
@@ -200,7 +201,11 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
   const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
   const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
   const isUnchanged =
-    isSameListing && seen.length === 1 && known?.objectId === objectId && known?.protection === protection
+    isSameListing &&
+    seen.length === 1 &&
+    known?.objectId === objectId &&
+    known?.protection === protection &&
+    known?.serverVerification === serverVerification
   const isNewDamage = known !== undefined && damage !== undefined && assess(known).condition !== 'damaged'
   if (!isUnchanged || isNewDamage) catalog.save(target, replica, ...seen)
 }

@@ -106,11 +106,16 @@ function withSpaceDetails(
  * the new record replaces the old one.
  */
 export function recordStored({catalog, timing}: Autopilot, target: Target, stored: Listed): void {
-  const {objectId, receipt} = stored
+  const {objectId, receipt, serverVerification} = stored
   for (const replica of catalog.replicas(target)) {
     const isReplaced = replica.receipt.run === receipt.run && assess(replica).condition === 'missing'
     if (isReplaced) catalog.forget(target, replica.receipt.id)
   }
 
-  catalog.save(target, {receipt, objectId, observations: [{kind: 'read', at: timing.now(), ...measurementOf(stored)}]})
+  catalog.save(target, {
+    receipt,
+    objectId,
+    serverVerification,
+    observations: [{kind: 'read', at: timing.now(), ...measurementOf(stored)}],
+  })
 }

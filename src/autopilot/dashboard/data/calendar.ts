@@ -102,7 +102,8 @@ function storedStates({catalog, settings, state: records, timing}: Autopilot, se
     if (state === 'problem') return 'damaged'
     if (state !== 'ok') return 'unverified'
     if (replica === newest && backupVerdict(status!) === 'problem') return 'problem'
-    return held.has(replica) ? 'held' : 'verified'
+    if (held.has(replica)) return 'held'
+    return replica.serverVerification === 'pending' ? 'unverified' : 'verified'
   }
 
   return replicas.map((replica) => ({time: replica.receipt.time, state: stateOf(replica)}))

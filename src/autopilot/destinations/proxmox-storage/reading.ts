@@ -259,7 +259,10 @@ function intactVolume(reading: BackupRead): Async<Backup> {
 
 function listedDamage(volume: Backup, receipt: Receipt): Damage | undefined {
   const {sizeBytes = receipt.sizeBytes} = volume
-  return sizeBytes === receipt.sizeBytes ? failedVerification(volume) : wrongSize(receipt, sizeBytes)
+  // On a backup server, the size changes with the notes and the verification result. A size of 1 means that the server
+  // cannot load the manifest.
+  const isExpected = isOnBackupServer(receipt.id) ? sizeBytes !== 1 : sizeBytes === receipt.sizeBytes
+  return isExpected ? failedVerification(volume) : wrongSize(receipt, sizeBytes)
 }
 
 function reportDamage({onDamage}: BackupRead, damage: Damage): ReadFailure {

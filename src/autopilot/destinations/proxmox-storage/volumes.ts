@@ -136,6 +136,7 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
     objectId: await objectIdOf(context, volume),
     isVerified: true,
     ...(damage !== undefined && {damage}),
+    ...(isOnBackupServer(volume.volume) && {serverVerification: volume.verified === undefined ? 'pending' : 'done'}),
     ...(volume.protected && {isProtected: true}),
   }
 }

@@ -1,0 +1,54 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {expect} from 'chai'
+import {addBackupServer} from '../../helpers/backup-server.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+
+describe('damage to guest backups', () => {
+  let cluster: TestCluster
+  let home: string
+
+  async function run(line: string, exitCode = 0) {
+    const output = await cluster.run(['autopilot', ...line.split(' '), '--json'], {configDir: home})
+    expect(output.exitCode, output.stdout).to.equal(exitCode)
+    return output.json()
+  }
+
+  const states = async () => (await run('backup list')).map(({state}: {state: string}) => state)
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+    addBackupServer(cluster)
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-damage-'))
+    const config = {backup: {storage: 'pbs'}, services: [{name: 'proxy', type: 'lxc'}]}
+    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(config))
+    await run('backup run')
+    await cluster.simulator.advance(60)
+  })
+
+  afterEach(async () => {
+    await cluster.stop()
+    fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
+  })
+
+  it("follows the backup server's verification, which changes the listed size", async () => {
+    expect(await states()).to.deep.equal(['unverified'])
+    await run('status')
+    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    expect(await states()).to.deep.equal(['verified'])
+    await run('backup verify')
+    await run('backup restore proxy --yes')
+
+    cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
+    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    expect(await states()).to.deep.equal(['damaged'])
+  })
+
+  it('restores the newest snapshot, even if only an older one is verified', async () => {
+    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    await run('backup run')
+    const [newest] = await run('backup list')
+    expect(JSON.stringify(await run('backup restore proxy --dry-run'))).to.contain(newest.id)
+  })
+})

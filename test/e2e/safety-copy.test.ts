@@ -114,3 +114,40 @@ describe('the safety copy of a container', () => {
     expect(volumes(201).filter(({content}) => content === 'rootdir')).to.have.length(1)
   })
 })
+
+describe('a failed restore in place', () => {
+  let cluster: TestCluster
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+  })
+
+  afterEach(() => cluster.stop())
+
+  const {config, done, run} = stepsOn(() => cluster)
+
+  for (const [topic, vmid] of [
+    ['lxc', 201],
+    ['vm', 101],
+  ] as const) {
+    it(`puts the safety copy back and starts the guest (${topic})`, async () => {
+      await done('backup', 'run', String(vmid), '--storage', 'nas')
+      cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'truncated'})
+      await done(topic, 'tag', 'add', String(vmid), 'newer')
+      const {net0, onboot, tags} = config(vmid)
+      const {exitCode, result} = await run('backup', 'restore', `${vmid}@latest`, '--in-place', '--stop', '--yes')
+      expect(exitCode, JSON.stringify(result)).to.equal(11)
+      expect(config(vmid)).to.include({net0, tags})
+      expect(config(vmid)['onboot']).to.equal(onboot)
+      expect(await done(topic, 'show', String(vmid))).to.include({status: 'running'})
+    })
+  }
+
+  it('exits with 12 and names the safety copy if the rollback fails too', async () => {
+    await done('backup', 'run', 'git', '--storage', 'nas')
+    cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', times: 2})
+    const {exitCode, result} = await run('backup', 'restore', 'git@latest', '--in-place', '--stop', '--yes')
+    expect(exitCode).to.equal(12)
+    expect(result.error.hint).to.contain('To restore the previous state: homelab proxmox backup restore nas:backup/')
+  })
+})

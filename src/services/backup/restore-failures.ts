@@ -1,6 +1,7 @@
+import type {Result} from 'neverthrow'
 import {isTaskStillRunning} from '../operation/wait-options.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -52,6 +53,32 @@ export function withStartHint(failed: Failure, {type, vmid}: Guest): Failure {
       ? `The task is still running, and the ${noun} is stopped. To start it afterwards: homelab proxmox task wait ${shellWord(failed.upid)} && ${start}`
       : `The ${noun} is stopped. To start it: ${start}`
   return {...failed, hint}
+}
+
+/**
+ * Turns the failure of a restore task into `rolled-back` or `rollback-failed`.
+ * @param rollback the state of the guest, such as `is unchanged`, or why the rollback failed
+ */
+export async function afterRollback(
+  pve: Pve,
+  failed: Failure,
+  rollback: Result<string, Failure>,
+  target: Guest,
+  copy: BackupMade,
+): Promise<Failure> {
+  const {node, type, vmid} = target
+  const details = {...failed.details, vmid, node, safetyCopy: copy.volume}
+  if (rollback.isOk()) {
+    const cleanUp = `To delete the safety copy: homelab proxmox backup delete ${shellWord(copy.volume)}`
+    const hint = [failed.hint, cleanUp].filter(Boolean).join('. ')
+    const message = `${failed.message}; ${guestLabel(target)} ${rollback.value}`
+    return {...failed, kind: 'rolled-back', message, hint, details}
+  }
+
+  const message = `${failed.message}; the rollback failed too: ${rollback.error.message}`
+  const stuck: Failure = {...failed, kind: 'rollback-failed', message, details}
+  if (isTaskStillRunning(rollback.error)) return {...rollback.error, kind: stuck.kind, message, details}
+  return withSafetyCopyHint(await withLeftovers(pve, stuck, type, node, vmid), copy)
 }
 
 /** Adds the command that restores the safety copy to a failure. */

@@ -21,7 +21,7 @@ import {TaskService} from '../task/tasks.js'
 import {RestorePreparation} from './plan-restore.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
-import {withStartHint, wasNotPermitted, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
+import {afterRollback, withStartHint, wasNotPermitted, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
 import {restoreArgv} from './restore-route.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
@@ -184,6 +184,12 @@ export class BackupRestoreService extends Service {
       return err(withSafetyCopyHint(withStartHint(ended.error, target), copy))
     if (ended.isErr() && wasNotPermitted(ended.error))
       return err(await this.restartAfterFailure(withSafetyCopyHint(ended.error, copy), target, running, waitOptions))
+    // Without an exit status, the task may still be writing to the disks.
+    if (ended.isErr() && copy !== undefined && ended.error.details?.['exitStatus'] !== undefined) {
+      const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
+      return err(await afterRollback(this.pve, ended.error, undone, target, copy))
+    }
+
     if (ended.isErr())
       return err(withSafetyCopyHint(await withLeftovers(this.pve, ended.error, type, target.node, target.vmid), copy))
     const finished = await this.finish(
@@ -196,6 +202,41 @@ export class BackupRestoreService extends Service {
     return finished
       .map((done) => ({...done, ...defined({safetyCopy: copy})}))
       .mapErr((failed) => withSafetyCopyHint(failed, copy))
+  }
+
+  /** Returns a guest to its state before a failed restore task, and describes the outcome. */
+  private async rollBack(
+    {request, running}: PreparedRestore,
+    target: Guest,
+    copy: BackupMade,
+    waitOptions: WaitOptions,
+  ): Promise<Result<string, Failure>> {
+    const {node, type, vmid} = target
+    const again = running ? ' and is running again' : ''
+    const left = await this.guests.config(target)
+    // Proxmox VE deletes a container once it has touched its volumes. Overwriting one that survived would only cost
+    // its snapshots.
+    if (type === 'lxc' && left.isOk() && left.value['lock'] === undefined) {
+      const started = running ? await this.power.power('start', target, {}, waitOptions) : ok()
+      return started.map(() => `is unchanged${again}`)
+    }
+
+    const isGone = left.isErr() && left.error.kind === 'not-found'
+    waitOptions.onStep?.({text: `restore the safety copy of ${guestLabel(target)}`})
+    const restored = await this.plan({
+      backup: copy.volume,
+      places: {},
+      settings: {storage: {from: new Map()}, options: {}},
+      inPlace: !isGone,
+      ...(isGone && {vmid, node, recovery: {without: []}}),
+      allowDuplicate: true,
+      live: false,
+      safetyCopy: false,
+      ssh: request.ssh,
+      start: running,
+      stop: true,
+    }).andThen((plan) => plan.apply(waitOptions))
+    return restored.map(() => `was restored from its safety copy${again}`)
   }
 
   /** Restarts the guest if it was running. Used when the restore failed before it changed anything. */

@@ -151,6 +151,16 @@ describe('the API privileges of a deployed autopilot', () => {
     })
   }
 
+  it('the deployed privileges suffice to roll back a failed in-place restore', async () => {
+    await start(CONFIGURATIONS['everything']!.settings)
+    await ends(lab.deploy())
+    await ends(lab.inContainer('backup', 'run', 'db', 'dns'))
+    for (const [name, vmid] of Object.entries({db: 100, dns: 200})) {
+      lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'bit-flip'})
+      await ends(lab.inContainer('backup', 'restore', name, '--in-place', '--yes'), 11)
+    }
+  })
+
   it('a dry run of deploy lists each privilege with its reason, and changes nothing', async () => {
     await start(TESTS)
     const {grants, sideEffects, steps} = (await ends(lab.deploy('--dry-run'))).json()

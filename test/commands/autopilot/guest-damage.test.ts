@@ -45,6 +45,13 @@ describe('damage to guest backups', () => {
     expect(await states()).to.deep.equal(['damaged'])
   })
 
+  it('rolls back an in-place restore of a damaged backup, and leaves no unfinished restore', async () => {
+    cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
+    const {error} = await run('backup restore proxy --in-place --yes', 11)
+    expect(error.message).to.contain('was restored from its safety copy and is running again')
+    await run('backup run')
+  })
+
   it('restores the newest snapshot, even if only an older one is verified', async () => {
     cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
     await run('backup run')

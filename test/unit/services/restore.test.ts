@@ -68,7 +68,7 @@ async function restore(
       warnings: [],
       ...plan,
     },
-    ...(inPlace && {target: db}),
+    ...(inPlace && {target: {...db, type}}),
   }
   pve.stub(RestorePreparation).prepare.returns(okAsync(prepared as never))
   pve.stub(NewGuestService).create.callsFake(async () => {
@@ -171,9 +171,14 @@ describe('a guest that is overwritten', () => {
       `stop copy restore restore: outcome-unknown ${copy}`,
     ],
     [
-      'has a backup when its restore fails',
-      {running, fails: {task: broken}},
-      `stop copy restore: task-failed true ${copy}`,
+      'is only started again if it is a container that survived the failed task',
+      {type: 'lxc', running, fails: {task: broken}},
+      `stop copy restore start: rolled-back ${copy}`,
+    ],
+    [
+      'stays incomplete after a failed task without a safety copy',
+      {running, request: {safetyCopy: false}, fails: {task: broken}},
+      'stop restore: task-failed true',
     ],
   ] as [string, Course, string][]) {
     it(title, async () => {

@@ -125,7 +125,10 @@ function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
     const before = recorded ?? {wasRunning: guest.status === 'running', tasks: tasks.map(({upid}) => upid)}
     const isNew = ({upid}: TaskSummary): boolean => !before.tasks.includes(upid)
     const earlier = tasks.find((task) => isNew(task))
-    if (before.isPartial !== true && (earlier?.state === 'ok' || earlier?.state === 'warnings')) {
+    const hasSucceeded = earlier?.state === 'ok' || earlier?.state === 'warnings'
+    // A successful task after a failed one may have restored the safety copy instead of the requested backup.
+    const mayBeRolledBack = hasSucceeded && tasks.some((task) => isNew(task) && task.state === 'failed')
+    if (before.isPartial !== true && hasSucceeded && !mayBeRolledBack) {
       return complete(attempt, guest, earlier.upid, before.wasRunning)
     }
 
@@ -133,9 +136,15 @@ function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
     if (!hasBegun && recorded !== undefined && context.isScheduled) return err(await undo(attempt, guest, before))
 
     context.onProgress({before})
-    const choice = {inPlace: true, ssh, safetyCopy: !hasBegun, ...(before.wasRunning && {start: true})}
+    const choice = {
+      inPlace: true,
+      ssh,
+      safetyCopy: !hasBegun || mayBeRolledBack,
+      ...(before.wasRunning && {start: true}),
+    }
     const restored = await planGuestRestore(pve, service, volume, choice).andThen((plan) => plan.apply(options))
     if (restored.isOk()) return restored
+    if (restored.error.kind === 'rolled-back') return err<never, RestoreFailure>({...restored.error, isPartial: false})
     const isPartial = hasBegun || (await restoreTasks(pve, guest).unwrapOr([])).some((task) => isNew(task))
     const failed: RestoreFailure = {...restored.error, isPartial}
     return err(failed)

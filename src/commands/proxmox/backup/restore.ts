@@ -22,7 +22,7 @@ export default class BackupRestore extends BaseCommand {
 
 Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy.
+An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 

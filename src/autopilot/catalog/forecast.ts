@@ -214,6 +214,18 @@ export function replacedByShare(share: number, storedBytes: number): StorageNeed
   return (distance) => storedBytes * (1 - (1 - share) ** distance)
 }
 
+/** The fraction of its archive that an unchanged VM added to a restic repository again, measured on a real server. */
+const REPEATED_ARCHIVE_SHARE = 0.5
+
+export const GUESTS_IN_RESTIC =
+  'restic deduplicates guest archives badly: even an unchanged VM uploads about half of its size again with each copy. For offsite copies of guests, prefer a Proxmox Backup Server sync job'
+
+/** Adjusts the estimate of a Proxmox guest for copies of its vzdump archives in restic, unless they were measured. */
+export function guestNeedInRestic(need: StorageNeed): StorageNeed {
+  if (need.changes === 'backups') return need
+  return {...need, replaced: (distance) => Math.max(need.replaced(distance), need.chunkBytes * REPEATED_ARCHIVE_SHARE)}
+}
+
 export interface StorageUse {
   /** Bytes needed for the existing backups, or for the first backup if there are none yet. */
   readonly nowBytes: number

@@ -1,4 +1,4 @@
-import {ASSUMED_CHANGE, type StorageUse} from '../catalog/forecast.js'
+import {ASSUMED_CHANGE, GUESTS_IN_RESTIC, type StorageUse} from '../catalog/forecast.js'
 import {downloadLines} from '../jobs/forecast.js'
 import {useText, type Methods} from '../estimate/recommendation.js'
 import type {ServiceEstimate, StorageEstimate} from '../estimate/storage.js'
@@ -49,9 +49,20 @@ export function estimateText(
     renderTable<Row>(services.length === 1 ? services : [...services, sum], columns, {header: true}).trimEnd(),
     '',
     ...notes,
+    ...guestNotes(services),
     ...downloadLines(destinations),
     ...(recommendation === undefined ? [] : [recommendation.text]),
   ].join('\n')
+}
+
+function guestNotes(services: readonly ServiceEstimate[]): string[] {
+  const copies = services.flatMap(({resticCopies}) => resticCopies ?? [])
+  if (copies.length === 0) return []
+  const total = copies.reduce((sum, use) => added(sum, use))
+  return [
+    `For guests, the last column applies to PBS. Copies in restic would need ${useText(total)}.`,
+    `${GUESTS_IN_RESTIC}.`,
+  ]
 }
 
 function added(one: StorageUse | undefined, other: StorageUse | undefined): StorageUse {

@@ -3,7 +3,13 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {storageUse, type ChangeBasis, type StorageNeed, type StorageUse} from '../catalog/forecast.js'
+import {
+  guestNeedInRestic,
+  storageUse,
+  type ChangeBasis,
+  type StorageNeed,
+  type StorageUse,
+} from '../catalog/forecast.js'
 import type {Async} from '../catalog/payload.js'
 import {backupStorage} from '../destinations/proxmox-storage/storage-choice.js'
 import {ClusterReads} from '../hypervisors/proxmox/reads.js'
@@ -24,6 +30,8 @@ export interface ServiceEstimate extends Methods {
   /** The number of backups that exist now, and the maximum number that retention will keep. */
   readonly backups: {readonly now: number; readonly full: number}
   readonly changes: ChangeBasis
+  /** The space that copies in a restic repository would need. Only set for guests. */
+  readonly resticCopies?: StorageUse
   /** The storage and node that receive the backups. Only set for guests. */
   readonly place?: GuestBackupStorage
 }
@@ -120,7 +128,14 @@ export class StorageEstimates {
     const {backup} = this.autopilot.settings
     const storage =
       service.storage ?? (await backupStorage(ClusterReads.of(pve.value, this), backup, {node})).unwrapOr(undefined)
-    return ok({...rest, vzdump: archives, pbs: chunks, ...(storage !== undefined && {place: {storage, node}})})
+    const resticCopies = storageUse(guestNeedInRestic(need), times, keepOptions(this.autopilot)).chunks
+    return ok({
+      ...rest,
+      vzdump: archives,
+      pbs: chunks,
+      resticCopies,
+      ...(storage !== undefined && {place: {storage, node}}),
+    })
   }
 
   #sum({name, type}: ServiceSettings, need: StorageNeed, times: readonly number[]) {

@@ -7,6 +7,7 @@ import type {Autopilot} from '../autopilot.js'
 import {ALL_SERVICES, type FindingScope} from '../catalog/findings.js'
 import {
   estimateStorageNeed,
+  guestNeedInRestic,
   schedulePositions,
   storageUse,
   type KeepOptions,
@@ -132,12 +133,13 @@ async function forecastDestination(
   const unknown: string[] = []
   const sum = {used: 0, now: 0, archives: 0, chunks: 0, added: 0}
   for (const target of targets) {
-    const need = measured.get(target.service.name) ?? recordedNeed(autopilot, target.service)
-    if (need === undefined) {
+    const known = measured.get(target.service.name) ?? recordedNeed(autopilot, target.service)
+    if (known === undefined) {
       unknown.push(target.service.name)
       continue
     }
 
+    const need = isInCluster(target.service) ? guestNeedInRestic(known) : known
     const times = timesAt(autopilot, target)
     const intervals = options.intervalMs / keepOptions(autopilot).intervalMs
     const {archives, chunks} = storageUse(rescheduled(need, intervals, times, options), times, options)

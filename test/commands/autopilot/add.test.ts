@@ -216,6 +216,8 @@ describe('autopilot add and autopilot edit', () => {
       expect(stderr).to.contain('ssh-copy-id')
       expect(stderr).to.contain('add --service photos')
       expect([config().backup.copies, fs.readdirSync(at('usb'))]).to.deep.equal([undefined, []])
+      expect(stderr).not.to.contain('deduplicates')
+      expect((await autopilot('add copy ./usb --encrypt', options)).stderr).to.contain('deduplicates guest archives')
       await isRefused('add copy ./usb --service fotos', 5, '"fotos" not found', options)
       await succeeds('add copy ./usb --service photos', options)
       await succeeds('backup run photos', options)

@@ -126,6 +126,11 @@ describe('the storage needed for backups', () => {
     expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
   })
 
+  it('each further copy of a guest in restic adds half of its archive', async () => {
+    const {resticCopies} = (await (await estimates()).estimate(db))._unsafeUnwrap()
+    expect(resticCopies).to.deep.equal({nowBytes: 50 * MIB, fullBytes: (50 + 3 * 25) * MIB})
+  })
+
   it('the estimates of all services are added up and compared with the free space', async () => {
     const started: string[] = []
     const {recommendation, results, total} = await (

@@ -6,6 +6,7 @@ import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../autopilot.js'
+import {GUESTS_IN_RESTIC} from '../../catalog/forecast.js'
 import type {Async} from '../../catalog/payload.js'
 import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
 import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
@@ -15,7 +16,7 @@ import {AutopilotInventory} from '../../hosts/proxmox.js'
 import {validName} from '../../settings/known-guest.js'
 import {hasPasswordInUrl, repositoryAddress} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../settings/settings.js'
-import {destinationsOf} from '../../settings/target.js'
+import {copyTargets, destinationsOf, isInCluster} from '../../settings/target.js'
 import {backupFolders} from '../../sources/backup-folders.js'
 import {isFolderResponsive, isSameAddress} from '../../state/backup-folder.js'
 import {checkSeparate, checkWritable, isSameDisk, localPath} from './folders.js'
@@ -191,6 +192,9 @@ export function testCopy(
 ): Async<string> {
   const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
   return safeTry(async function* () {
+    const guests = autopilot.settings.services.filter((service) => service.backup && isInCluster(service))
+    const isRestic = key !== 'storage' && destination.backup.backend === 'restic'
+    if (isRestic && copyTargets({copies: [destination]}, guests).length > 0) await command.warning(GUESTS_IN_RESTIC)
     // Check that this machine can read the guest backups that are to be copied. That is irrelevant if the autopilot is
     // deployed in a container, because the container makes the copies.
     if (!isDeployed) yield* checkGuestCopies(autopilot, destination)

@@ -132,7 +132,7 @@ describe('a failed restore in place', () => {
   ] as const) {
     it(`puts the safety copy back and starts the guest (${topic})`, async () => {
       await done('backup', 'run', String(vmid), '--storage', 'nas')
-      cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'truncated'})
+      await cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'truncated'})
       await done(topic, 'tag', 'add', String(vmid), 'newer')
       const {net0, onboot, tags} = config(vmid)
       const {exitCode, result} = await run('backup', 'restore', `${vmid}@latest`, '--in-place', '--stop', '--yes')
@@ -145,7 +145,7 @@ describe('a failed restore in place', () => {
 
   it('exits with 12 and names the safety copy if the rollback fails too', async () => {
     await done('backup', 'run', 'git', '--storage', 'nas')
-    cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', times: 2})
+    await cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', times: 2})
     const {exitCode, result} = await run('backup', 'restore', 'git@latest', '--in-place', '--stop', '--yes')
     expect(exitCode).to.equal(12)
     expect(result.error.hint).to.contain('To restore the previous state: homelab proxmox backup restore nas:backup/')

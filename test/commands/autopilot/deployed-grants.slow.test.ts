@@ -156,7 +156,7 @@ describe('the API privileges of a deployed autopilot', () => {
     await ends(lab.deploy())
     await ends(lab.inContainer('backup', 'run', 'db', 'dns'))
     for (const [name, vmid] of Object.entries({db: 100, dns: 200})) {
-      lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'bit-flip'})
+      await lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage: 'nas', damage: 'bit-flip'})
       await ends(lab.inContainer('backup', 'restore', name, '--in-place', '--yes'), 11)
     }
   })

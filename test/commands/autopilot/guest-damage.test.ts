@@ -35,25 +35,25 @@ describe('damage to guest backups', () => {
   it("follows the backup server's verification, which changes the listed size", async () => {
     expect(await states()).to.deep.equal(['unverified'])
     await run('status')
-    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    await cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
     expect(await states()).to.deep.equal(['verified'])
     await run('backup verify')
     await run('backup restore proxy --yes')
 
-    cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
-    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    await cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
+    await cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
     expect(await states()).to.deep.equal(['damaged'])
   })
 
   it('rolls back an in-place restore of a damaged backup, and leaves no unfinished restore', async () => {
-    cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
+    await cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
     const {error} = await run('backup restore proxy --in-place --yes', 11)
     expect(error.message).to.contain('was restored from its safety copy and is running again')
     await run('backup run')
   })
 
   it('restores the newest snapshot, even if only an older one is verified', async () => {
-    cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
+    await cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
     await run('backup run')
     const [newest] = await run('backup list')
     expect(JSON.stringify(await run('backup restore proxy --dry-run'))).to.contain(newest.id)

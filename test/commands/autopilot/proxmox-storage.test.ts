@@ -227,7 +227,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it('keeps a damaged copy if its replacement fails', async () => {
       const {receipt} = await lab.backUp(scratch)
       const damaged = (await copy(receipt))._unsafeUnwrap().receipt
-      lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
+      await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
       expect((await copy(receipt, damaged)).isErr()).to.equal(true)
       await done('backup', 'show', damaged.id)
     })

@@ -2,7 +2,7 @@ import {createHash} from 'node:crypto'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Target} from '../settings/target.js'
 import {parseJson, type Database, type Row} from '../state/database.js'
-import type {Listing} from './destination.js'
+import type {Listing, OwningJob} from './destination.js'
 import type {History} from './inspection.js'
 import type {Finding, Hold, Observation, Replica} from './records.js'
 
@@ -10,7 +10,7 @@ import type {Finding, Hold, Observation, Replica} from './records.js'
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
  * successful attempt. Times are in ms since 1970.
  */
-export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
+export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'job' | 'medium'>> {
   readonly at: number
   /**
    * When this destination, or its current disk, was first scanned. Used to decide whether its first backup is overdue.
@@ -94,6 +94,14 @@ export class Catalog {
   }
 
   /**
+   * Returns the Proxmox backup job that makes and deletes a service's backups at a destination, as of the last
+   * successful scan. Undefined if that is the autopilot's task. For the service as a whole, pass its `primaryTarget`.
+   */
+  owningJob(target: Target): OwningJob | undefined {
+    return this.scan(target)?.job
+  }
+
+  /**
    * Runs `work`, which lists backups. To reduce database writes, listings that found no change are saved together at
    * the end. Other listings are saved immediately.
    */
@@ -119,7 +127,15 @@ export class Catalog {
     const firstAt = isOtherDisk ? at : Math.min(before?.firstAt ?? at, at)
     const scan =
       'replicas' in result
-        ? {at, firstAt, seenAt: at, address: result.address, medium: result.medium, device: result.device}
+        ? {
+            at,
+            firstAt,
+            seenAt: at,
+            address: result.address,
+            medium: result.medium,
+            device: result.device,
+            job: result.job,
+          }
         : {...before, at, firstAt, device: undefined, failure: result}
     const unclaimed = 'replicas' in result ? result.replicas.filter(({origin}) => origin === undefined) : []
     const isUnsigned = unclaimed.length > 0 && unclaimed.every(({isAuthentic}) => !isAuthentic)

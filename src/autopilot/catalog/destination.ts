@@ -176,7 +176,19 @@ export interface Listing {
    * when no backup is missing.
    */
   readonly prunesItself?: true
+  /** Set if a job outside the autopilot makes and deletes the scheduled backups here. */
+  readonly job?: OwningJob
   readonly replicas: readonly Listed[]
+}
+
+/** An enabled Proxmox backup job that saves a guest to a storage. */
+export interface OwningJob {
+  readonly id: string
+  readonly storage: string
+  /** A calendar event such as `02:00`, in the time zone of the guest's node. */
+  readonly schedule: string
+  /** Set while a scheduled backup task is running in the cluster. */
+  readonly isRunning?: true
 }
 
 /**

@@ -29,6 +29,11 @@ export interface Destination {
   describe(batch?: object): Async<string>
   /** Lists the complete backups at the destination. The list is empty if the destination was never used. */
   list(options: ListOptions): Async<Listing>
+  /**
+   * Asks for the current `Listing.job` without listing the backups. Absent if only the autopilot writes here.
+   * @param batch see `ListOptions.batch`
+   */
+  owningJob?(batch?: object): Async<OwningJob | undefined>
   /** Prepares to store a backup. Slow preparations happen here, before the `pre` hook stops the service. */
   begin(label: Label, options: UploadOptions): Async<Upload>
   /**
@@ -176,6 +181,8 @@ export interface Listing {
    * when no backup is missing.
    */
   readonly prunesItself?: true
+  /** Set if deleting old backups is left to the destination's server. */
+  readonly isPrunedByServer?: true
   /** Set if a job outside the autopilot makes and deletes the scheduled backups here. */
   readonly job?: OwningJob
   readonly replicas: readonly Listed[]
@@ -187,7 +194,9 @@ export interface OwningJob {
   readonly storage: string
   /** A calendar event such as `02:00`, in the time zone of the guest's node. */
   readonly schedule: string
-  /** Set while a scheduled backup task is running in the cluster. */
+  /** Absent if the node's time zone cannot be read. */
+  readonly timeZone?: string
+  /** Set while a scheduled backup task is running on the guest's node. */
   readonly isRunning?: true
 }
 
@@ -227,6 +236,8 @@ export interface Listed {
   readonly serverVerification?: 'done' | 'pending'
   /** Set if the destination refuses to delete the backup. */
   readonly isProtected?: true
+  /** Set if the autopilot did not make the backup, and therefore must not delete it. */
+  readonly isExternal?: true
 }
 
 export interface UploadOptions {

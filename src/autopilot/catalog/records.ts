@@ -1,5 +1,6 @@
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
+import {isExternalRun} from '../settings/run.js'
 
 /**
  * The identifying details of a backup, which are known when it starts. They are the same for all copies of the backup.
@@ -66,6 +67,11 @@ export interface Receipt extends Label, Summary {
   readonly wasRejected?: true
 }
 
+/** True if a read-only login recorded the guest backup, so that only its ID and time are known. */
+export function isPlaceholder({run, sizeBytes}: Receipt): boolean {
+  return sizeBytes === 0 && isExternalRun(run)
+}
+
 export interface Damage {
   /**
    * A sentence that names the backup and describes its damage, for example: `2026-01-31T03-30-00Z.tar.zst has 10 bytes
@@ -129,6 +135,8 @@ export interface Replica {
    * Absent if it is not protected.
    */
   readonly protection?: 'hold' | 'user' | undefined
+  /** See `Listed.isExternal`. */
+  readonly isExternal?: true | undefined
   /** See `Listed.serverVerification`. */
   readonly serverVerification?: 'done' | 'pending' | undefined
   /** Set if the user has acknowledged that the backup is damaged. */

@@ -119,7 +119,7 @@ export function serviceStatus(
     const problems = [
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
-      stepProblem(failedStep(state, service)),
+      stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
       backup === 'damaged' || backup === 'unverified' ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
@@ -224,10 +224,16 @@ export function findingStatus(finding: Finding, now: number): FindingStatus {
 /**
  * Checks a service's latest backup, update and restore test, and returns the first that failed or was abandoned.
  * Ignores backups that could not run and will be retried, for example because the host was offline.
+ * @param jobBackupAt time of a Proxmox job's newest backup in ms since 1970, which makes up for earlier failed backups
  */
-export function failedStep(state: AutopilotState, {isGone, name}: ServiceSettings): ServiceStep | undefined {
+export function failedStep(
+  state: AutopilotState,
+  {isGone, name}: ServiceSettings,
+  jobBackupAt = 0,
+): ServiceStep | undefined {
   if (isGone) return undefined
-  const backup = state.lastAttempt(name, 'backup')
+  const attempt = state.lastAttempt(name, 'backup')
+  const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
   const steps = [backup, newestStep(state, name, 'update', 'rollback'), testHistory(state, name).tested]
   return steps.find(
     (step) =>

@@ -1,6 +1,6 @@
 import {isInFuture} from '../../domain/time/clock.js'
 import type {AutopilotSettings} from '../settings/settings.js'
-import type {Target} from '../settings/target.js'
+import {primaryTarget, type Target} from '../settings/target.js'
 import type {Catalog} from './catalog.js'
 import type {Observation, Receipt} from './records.js'
 import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
@@ -45,7 +45,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
   const isAhead = newest !== undefined && isInFuture(newest.time, now)
   const ageSeconds = newest === undefined || isAhead ? undefined : Math.max(0, Math.round((now - newest.time) / 1000))
   const waitedSeconds = ageSeconds ?? (now - (scan?.firstAt ?? now)) / 1000
-  const isOverdue = waitedSeconds > maxReplicaAge(settings, target, now)
+  const isOverdue = waitedSeconds > maxReplicaAge(schedulesOf({catalog, settings}, target), target, now)
   const facts = {newest, ageSeconds, isOverdue, evidence: latest?.evidence ?? []}
 
   if (latest === undefined) {
@@ -61,6 +61,14 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
   if (isAhead && isUsable(latest))
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
   return {...facts, state: stateOf(latest, isOverdue), reason: latest.state === 'ok' ? undefined : latest.reason}
+}
+
+/** Returns the settings with the backup schedule that applies to a service, which may be that of a Proxmox job. */
+export function schedulesOf({catalog, settings}: CatalogView, target: Target): AutopilotSettings {
+  const job = catalog.owningJob(target) ?? catalog.owningJob(primaryTarget(settings, target.service))
+  if (job === undefined) return settings
+  const {schedule, timeZone = settings.timeZone} = job
+  return {...settings, timeZone, backup: {...settings.backup, schedule}}
 }
 
 function stateOf({condition, state}: Verdict, isOverdue: boolean): TargetStatus['state'] {

@@ -82,7 +82,8 @@ export class DaemonRuns {
         begin: () => {
           const run = backedUp.length > 0 ? this.runs().backup.plan(backedUp, true) : undefined
           return async (signal) => {
-            if (run !== undefined) await this.carryOut('backup', run, signal)
+            const hasWork = run !== undefined && (await this.runs().backup.leaveToJobs(run, backedUp))
+            if (hasWork) await this.carryOut('backup', run, signal)
             await refreshTargets(this.autopilot.fresh(), [])
             await this.exportCluster(signal)
           }

@@ -12,7 +12,7 @@ import {addressOf} from '../programs/program.js'
 import {ServiceRuns, type Notice, type RunResult} from '../runs/service-runs.js'
 import {leftOutText, type Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import {copyTargets, isInCluster, primaryTarget, type Target} from '../settings/target.js'
 import type {ServiceStep, Step} from '../state/state.js'
 import {newestIntact} from './backups.js'
 import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
@@ -93,6 +93,28 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
         ...(reason !== undefined && {warnings: [`each backup reads all files, as one tar stream: ${reason}`]}),
       })
     })
+  }
+
+  /**
+   * Removes the services that a Proxmox job backs up from a planned run. Returns false, and deletes the run, if no
+   * service is left. If the cluster does not answer, the last scan decides.
+   */
+  async leaveToJobs(run: string, services: readonly ServiceSettings[]): Promise<boolean> {
+    const {catalog, drivers, settings, state} = this.autopilot
+    const batch = {}
+    const owned = await Promise.all(
+      services
+        .filter((service) => isInCluster(service))
+        .map(async (service) => {
+          const target = primaryTarget(settings, service)
+          const job = await drivers
+            .destination(target)
+            .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
+            .unwrapOr(catalog.owningJob(target))
+          return job === undefined ? [] : service.name
+        }),
+    )
+    return state.removeSteps(run, owned.flat())
   }
 
   protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {

@@ -202,6 +202,8 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: boolean): FindingDraft[] {
   const {catalog, settings, state, timing} = autopilot
   const {destination, name, service} = target
+  // The audit alerts about a job that failed or did not run, and knows the reason.
+  if (catalog.owningJob(target) !== undefined) return []
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
   // Swapping in an empty backup disk must not resolve an "overdue backup" alert. Keep the alert open until the disk has

@@ -10,6 +10,7 @@ import type {Async} from '../catalog/payload.js'
 import {FINDING_KINDS, type FileEntry, type Hold, type Label, type Receipt} from '../catalog/records.js'
 import type {Backup} from '../catalog/selection.js'
 import type {Captured} from '../catalog/source.js'
+import {isExternalRun} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {knownBackups, readFileList} from './backups.js'
@@ -66,7 +67,10 @@ export function inspectBackup(
   {components, value: written, warnings}: Captured<WrittenData>,
 ): Async<Inspection> {
   const {catalog} = autopilot
-  const earlier = earlierBackups(autopilot, service).filter((backup) => backup.run !== run)
+  // Someone else's backup has no list of components, and its size depends on another compression.
+  const earlier = earlierBackups(autopilot, service).filter(
+    (backup) => backup.run !== run && !isExternalRun(backup.run),
+  )
   return safeTry(async function* () {
     const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
     const readFiles = files && tableReader(autopilot, service, files, written.sameAs)

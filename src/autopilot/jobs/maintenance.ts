@@ -4,13 +4,13 @@ import type {Autopilot} from '../autopilot.js'
 import type {Destination} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
 import type {FindingDraft, Receipt, Replica} from '../catalog/records.js'
-import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
+import {expiredReplicas} from '../catalog/retention.js'
 import {assess} from '../catalog/verdict.js'
 import {Transfers} from '../runs/transfers.js'
 import {targetsOf, type Target} from '../settings/target.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
-import {scrubTarget} from './scrub.js'
+import {protectHeld, scrubTarget} from './scrub.js'
 import {updateHolds} from './update-holds.js'
 
 /** A service and the destination at which a backup of it was just stored. */
@@ -28,6 +28,8 @@ export interface Maintenance {
 }
 
 const NOTHING: Maintenance = {deleted: [], warnings: []}
+/** A server may prune only weekly, or keep more than the config file says. This many extra backups cause no notice. */
+const TOLERATED_EXTRA_BACKUPS = 30
 
 /**
  * Verifies and prunes a service's backups right after a new backup, to free space for the next service. Skips
@@ -99,7 +101,7 @@ export async function reclaimSpace(autopilot: Autopilot, full: Target, destinati
 }
 
 /**
- * Returns the backups that the retention policy would delete now.
+ * Returns the backups that the retention policy would delete now: none if a job or the server prunes them.
  * @param until time of the newest backup, in ms since 1970
  * @param planned in a dry run, the backups that a real run would have added
  */
@@ -109,10 +111,14 @@ export function expiredAt(
   until: number,
   planned: readonly Replica[] = [],
 ): Receipt[] {
+  return autopilot.catalog.scan(target)?.isPrunedByServer ? [] : beyondRetention(autopilot, target, until, planned)
+}
+
+function beyondRetention(autopilot: Autopilot, target: Target, until: number, planned: readonly Replica[]): Receipt[] {
   const {catalog, settings} = autopilot
   const {destination, service} = target
-  if (!destination.prune) return []
-  const managed = catalog.replicas(target).filter(({receipt}) => isManaged(autopilot, receipt))
+  if (!destination.prune || catalog.owningJob(target) !== undefined) return []
+  const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
   const replicas = [...planned, ...managed]
   const holds = [...catalog.holds(service.name), ...updateHolds(autopilot, target, replicas)]
@@ -196,27 +202,22 @@ function report(autopilot: Autopilot, target: Target, pruned: Result<string[], F
       'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
     return {kind: 'prune-failed', subject: '', severity: 'notice', message, nextStep}
   })
-  reportFindings(autopilot, scopeOf(target, ['prune-failed']), drafts)
+  reportFindings(autopilot, scopeOf(target, ['prune-failed']), [...drafts, ...pileUp(autopilot, target)])
   reviewTarget(autopilot, target)
   return {deleted: pruned.unwrapOr([]), warnings}
 }
 
-/**
- * Sets Proxmox's protected flag on the backups that are kept because of possible data loss, so that the storage's own
- * retention does not delete them.
- */
-function protectHeld({catalog}: Autopilot, target: Target, destination: Destination): Async<void> {
-  const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
-  const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))
-  return safeTry(async function* () {
-    if (destination.setProtected === undefined) return ok()
-    for (const replica of replicas) {
-      const isHeld = held.has(replica)
-      if (replica.protection === 'user' || isHeld === (replica.protection === 'hold')) continue
-      yield* destination.setProtected(replica.receipt, isHeld)
-      catalog.save(target, {...replica, protection: isHeld ? 'hold' : undefined})
-    }
-
-    return ok()
-  })
+function pileUp(autopilot: Autopilot, target: Target): FindingDraft[] {
+  const {address, isPrunedByServer} = autopilot.catalog.scan(target) ?? {}
+  if (!isPrunedByServer) return []
+  if (beyondRetention(autopilot, target, autopilot.timing.now(), []).length <= TOLERATED_EXTRA_BACKUPS) return []
+  return [
+    {
+      kind: 'prune-failed',
+      subject: 'server',
+      severity: 'notice',
+      message: `old backups are piling up on ${address}`,
+      nextStep: 'Add a prune job on the Proxmox Backup Server. The autopilot does not delete old backups there',
+    },
+  ]
 }

@@ -68,7 +68,7 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
 
   /**
    * Returns the copies that are due: the destination lacks the service's newest backup, and its scheduled time has
-   * come.
+   * come. Copies wait for a running Proxmox job, and a storage that has its own job gets none.
    * @param pauseMs time to wait after a failed attempt
    */
   due(pauseMs = 0): Target[] {
@@ -77,7 +77,9 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const now = timing.now()
     return allCopyTargets(autopilot).filter((target) => {
       const {isSynced, schedule} = target.destination
-      const backup = backupToCopy(autopilot, primaryTarget(settings, target.service))
+      const primary = primaryTarget(settings, target.service)
+      if (catalog.owningJob(target) !== undefined || catalog.owningJob(primary)?.isRunning) return false
+      const backup = backupToCopy(autopilot, primary)
       const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'intact')
       if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
       const last = state.lastStep(target.name, 'copy')
@@ -227,11 +229,12 @@ export function checkCopyable(
 }
 
 /**
- * Chooses the newest usable backup to copy, preferring those that the autopilot is known to have made. Copies get
+ * Chooses the newest usable backup to copy. Unless a job makes the backups, prefers the autopilot's own. Copies get
  * signed, so copying a backup planted by an attacker would make it look authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
+  if (catalog.owningJob(primary) !== undefined) return usable[0]
   return usable.find(({findings}) => findings !== undefined) ?? usable[0]
 }
 

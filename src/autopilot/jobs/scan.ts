@@ -7,12 +7,12 @@ import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Cutoff, Destination, Listed, Listing} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
-import type {Measurement, Observation, Receipt, Replica} from '../catalog/records.js'
+import {isPlaceholder, type Measurement, type Observation, type Receipt, type Replica} from '../catalog/records.js'
 import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
 import {foreignBackup, type Backup} from '../catalog/selection.js'
 import {assess} from '../catalog/verdict.js'
 import {addressOf} from '../programs/program.js'
-import {isUnreachableFailure} from '../settings/run.js'
+import {isExternalRun, isUnreachableFailure} from '../settings/run.js'
 import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../settings/target.js'
 import {applyFindings, reviewTarget} from './findings.js'
 
@@ -121,7 +121,11 @@ function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
  * True if this installation made the backup and is therefore allowed to prune it. The check is needed because another
  * installation might back up the same guest to the same storage.
  */
-export function isManaged({settings, state}: Autopilot, {computer, configFile, run}: Receipt): boolean {
+export function isManaged({settings, state}: Autopilot, {isExternal, receipt}: Replica): boolean {
+  const {computer, configFile, run} = receipt
+  if (isExternal) return false
+  // This is the autopilot's copy of someone else's backup.
+  if (isExternalRun(run)) return true
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
 }
 
@@ -152,7 +156,12 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
   const adopted: Receipt[] = []
 
   for (const listed of listing.replicas) {
-    const replica = known.get(listed.receipt.id)
+    let replica = known.get(listed.receipt.id)
+    if (replica !== undefined && isPlaceholder(replica.receipt) && !isPlaceholder(listed.receipt)) {
+      catalog.forget(target, replica.receipt.id)
+      replica = undefined
+    }
+
     const origin = replica === undefined ? originOf(autopilot, target, listed, receipts) : undefined
     if (origin !== undefined) foreign.push(foreignBackup(target.service.name, listed, origin))
     else recordListed(autopilot, target, listed, replica)
@@ -161,7 +170,7 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 
   const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
   const gone = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
-  recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true)
+  recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true || listing.job !== undefined)
   recoverRecords(autopilot, target, adopted, receipts)
   reviewTarget(autopilot, target)
   return foreign
@@ -187,10 +196,10 @@ function withLaterChanges(listing: Listing, before: readonly Replica[], after: r
 }
 
 function recordListed({catalog, timing}: Autopilot, target: Target, listed: Listed, known: Replica | undefined): void {
-  const {damage, isProtected, isVerified, objectId, receipt, serverVerification} = listed
+  const {damage, isExternal, isProtected, isVerified, objectId, receipt, serverVerification} = listed
   const at = timing.now()
   const protection = isProtected ? (known?.protection ?? 'user') : undefined
-  const replica: Replica = {receipt, observations: [], ...known, objectId, protection, serverVerification}
+  const replica: Replica = {receipt, observations: [], ...known, objectId, protection, isExternal, serverVerification}
   const seen: Observation[] = [{kind: 'listed', at, ...measurementOf(listed), damage}]
   const after = (): ReturnType<typeof assess> =>
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
@@ -205,6 +214,7 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
     seen.length === 1 &&
     known?.objectId === objectId &&
     known?.protection === protection &&
+    known?.isExternal === isExternal &&
     known?.serverVerification === serverVerification
   const isNewDamage = known !== undefined && damage !== undefined && assess(known).condition !== 'damaged'
   if (!isUnchanged || isNewDamage) catalog.save(target, replica, ...seen)
@@ -238,10 +248,13 @@ function recordDeletedReplicas(
 
   for (const replica of newlyGone) {
     const {receipt} = replica
-    const isPrunedElsewhere = prunesItself || !destination.prune || !isManaged(autopilot, receipt)
-    const isExpired = isPrunedElsewhere
-      ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
-      : expired.includes(receipt.id)
+    const isPrunedElsewhere = prunesItself || !destination.prune || !isManaged(autopilot, replica)
+    // What a job or the user deletes is their decision. Only the age of the remaining backups matters then.
+    const mayVanish =
+      replica.isExternal === true ||
+      catalog.owningJob(target) !== undefined ||
+      remaining.some((other) => other.receipt.time > receipt.time)
+    const isExpired = isPrunedElsewhere ? !protectedIds.includes(receipt.id) && mayVanish : expired.includes(receipt.id)
     const {condition} = assess(replica)
     // Normally, no alert is sent when a damaged backup disappears. The exception is a backup that was kept because of a
     // data loss: the user must learn that the lost data can no longer be restored.

@@ -7,6 +7,7 @@ import type {Destination} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
 import {dailyShare, MAX_CATCH_UP_DAYS} from '../catalog/read-back.js'
 import type {Receipt} from '../catalog/records.js'
+import {heldReplicas} from '../catalog/retention.js'
 import {UNSIGNED, type Backup} from '../catalog/selection.js'
 import {assess} from '../catalog/verdict.js'
 import {Transfers} from '../runs/transfers.js'
@@ -81,7 +82,9 @@ export function scrubTarget(
   )
 
   const isRecent = ({readAt}: {readonly readAt: number}): boolean => Math.abs(timing.now() - readAt) < DAILY_MS
-  const mayReread = budgetBytes === Infinity
+  // A job may prune at any moment, which a read would mistake for damage. The listing has checked its backups already.
+  const hasJob = catalog.owningJob(target) !== undefined
+  const mayReread = budgetBytes === Infinity && !hasJob
   const oldest = replicas
     .filter((replica) => mayReread && !isRecent(replica) && !urgent.includes(replica))
     .sort((a, b) => a.readAt - b.readAt)
@@ -112,6 +115,9 @@ export function scrubTarget(
 
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     if (hasDamage) yield* scanTarget(autopilot, target)
+    // Holds are otherwise set and released after a backup run, which such a guest does not get.
+    if (hasJob && budgetBytes === Infinity && !autopilot.state.isTemporary)
+      yield* protectHeld(autopilot, target, destination)
     return ok()
   })
 }
@@ -220,5 +226,25 @@ export function verifyTarget(
     await scanTarget(autopilot, target)
     const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
     return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})
+  })
+}
+
+/**
+ * Sets Proxmox's protected flag on the backups that are kept because of possible data loss, so that the storage's own
+ * retention does not delete them.
+ */
+export function protectHeld({catalog}: Autopilot, target: Target, destination: Destination): Async<void> {
+  const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+  const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))
+  return safeTry(async function* () {
+    if (destination.setProtected === undefined) return ok()
+    for (const replica of replicas) {
+      const isHeld = held.has(replica)
+      if (replica.protection === 'user' || isHeld === (replica.protection === 'hold')) continue
+      yield* destination.setProtected(replica.receipt, isHeld)
+      catalog.save(target, {...replica, protection: isHeld ? 'hold' : undefined})
+    }
+
+    return ok()
   })
 }

@@ -36,11 +36,28 @@ export function outcomeOf(kind: FailureKind): Outcome {
 
 /** Returns a new run ID such as `20260131-033000-k3v9`. Run IDs sort by time and are short enough to type. */
 export function newRunId(now: number, random: () => number): string {
-  const [date = '', time = ''] = new Date(now).toISOString().split('T')
   const suffix = Math.floor(random() * 36 ** 4)
     .toString(36)
     .padStart(4, '0')
-  return `${date.replaceAll('-', '')}-${time.slice(0, 8).replaceAll(':', '')}-${suffix}`
+  return `${timestampOf(now)}-${suffix}`
+}
+
+/**
+ * Returns the run ID for a guest backup that the autopilot did not make, such as `20260131-020004-pve`. It links the
+ * backup to its copies, and no real run has it.
+ * @param time time of the backup, in ms since 1970
+ */
+export function externalRunId(time: number): string {
+  return `${timestampOf(time)}-pve`
+}
+
+export function isExternalRun(run: string): boolean {
+  return run.endsWith('-pve')
+}
+
+function timestampOf(ms: number): string {
+  const [date = '', time = ''] = new Date(ms).toISOString().split('T')
+  return `${date.replaceAll('-', '')}-${time.slice(0, 8).replaceAll(':', '')}`
 }
 
 /** Returns the start time of a run in ms since 1970. */

@@ -169,6 +169,17 @@ export class AutopilotState {
     return this.database.get(sql, run, run)?.['found'] === 1
   }
 
+  /** Removes services from a run that has not started. Returns false, and deletes the run, if it has no other steps. */
+  removeSteps(run: string, services: readonly string[]): boolean {
+    return this.database.transaction(() => {
+      for (const service of services) this.database.run('delete from steps where run = ? and service = ?', run, service)
+      if (this.steps(run).length > 0) return true
+      this.database.run('delete from locks where run = ?', run)
+      this.database.run('delete from runs where id = ?', run)
+      return false
+    })
+  }
+
   steps(run: string): Step[] {
     return this.database.all('select * from steps where run = ? order by rowid', run).map((row) => stepOf(row))
   }

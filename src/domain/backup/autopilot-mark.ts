@@ -1,4 +1,4 @@
-const MARK = /\(homelab (\d{8}-\d{6}-[0-9a-z]{4}) ([\w.-]+)\)/
+const MARK = /\(homelab (\d{8}-\d{6}-(?:[0-9a-z]{4}|pve)) ([\w.-]+)\)/
 
 /**
  * Returns the mark for the notes of a backup. Only marked backups are deleted automatically. The mark contains the service,

@@ -27,6 +27,16 @@ export function isSameGuest(type: GuestType, a: Config, b: Config): boolean {
   return uuidA === uuidB && a[key] !== undefined && String(a[key]) === String(b[key])
 }
 
+/** Returns the part of a configuration that `isSameGuest` compares. */
+export function identifyingSettings(config: Config): Config {
+  return Object.fromEntries(Object.entries(config).filter(([key]) => /^(?:hostname|name|net\d+|smbios1)$/.test(key)))
+}
+
+/** Returns the name of a VM, or the host name of a container. */
+export function configuredName({hostname, name = hostname}: Config): string | undefined {
+  return name === undefined ? undefined : String(name)
+}
+
 function macAddresses(config: Config): string[] {
   return Object.keys(config)
     .filter((key) => /^net\d+$/.test(key))

@@ -20,6 +20,8 @@ export interface BackupTask extends TaskSummary {
 
 /** The scheduler checks once a minute which jobs are due, and a busy node is later still. */
 const LATEST_START_MS = 180_000
+/** Enough runs to tell a daily job from one that skips a day of the week. */
+const COMPARED_RUNS = 7
 const WORST_FIRST: readonly TaskState[] = ['failed', 'running', 'warnings', 'ok']
 const SELECTION = ['vmid', 'all', 'pool', 'exclude']
 /** Options that distinguish jobs with the same guests, storage and time. */
@@ -34,6 +36,23 @@ export function nextDue(
   const event = parseCalendarEvent(schedule ?? '')
   const seconds = event.isOk() ? zonedNextRun(event.value, Math.floor(afterMs / 1000), timeZone) : undefined
   return seconds === undefined ? undefined : seconds * 1000
+}
+
+/** Returns the enabled jobs that have a future run, most frequent first. */
+export function scheduledJobs(jobs: readonly BackupJob[], nowMs: number): BackupJob[] {
+  return jobs
+    .filter((job) => job.enabled && (job.nextRunAt ?? nextDue(job, nowMs, 'UTC')) !== undefined)
+    .map((job) => ({job, spanMs: spanOfRuns(job)}))
+    .sort((a, b) => a.spanMs - b.spanMs)
+    .map(({job}) => job)
+}
+
+/** The time that a job needs for a fixed number of runs. It starts at a fixed date, so that the result never changes. */
+function spanOfRuns(job: BackupJob): number {
+  const firstMs = nextDue(job, Date.UTC(2024, 0), 'UTC')
+  let lastMs = firstMs
+  for (let run = 0; run < COMPARED_RUNS && lastMs !== undefined; run++) lastMs = nextDue(job, lastMs, 'UTC')
+  return firstMs === undefined || lastMs === undefined ? Number.MAX_SAFE_INTEGER : lastMs - firstMs
 }
 
 /** True if the job was due when the task started. */

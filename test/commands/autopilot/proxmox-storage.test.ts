@@ -143,7 +143,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       expect(await owners(scratch, {known: []})).to.deep.equal(['own', SAME_VMID, SAME_VMID])
       lab.cluster.requests.length = 0
       expect(await owners(scratch, {known: [receipt]})).to.deep.equal(['own', SAME_VMID, SAME_VMID])
-      expect(requestsFor('extractconfig')).to.equal(1)
+      expect(requestsFor('extractconfig')).to.equal(0)
     })
 
     it('lists backups on a storage that was used before only on request', async () => {

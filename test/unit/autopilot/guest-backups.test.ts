@@ -11,6 +11,7 @@ import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {ClusterNode} from '../../../src/domain/node/node.js'
 import {AccessRepository} from '../../../src/repositories/access/access.js'
+import {JobRepository} from '../../../src/repositories/cluster/jobs.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
@@ -60,6 +61,8 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
   const stored: Backup[] = []
   pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [guest]}))
   pve.stub(BackupInventoryService).list.callsFake(() => okAsync({backups: stored, unseen: []}))
+  pve.stub(BackupInventoryService).listWithHidden.callsFake(() => okAsync({backups: stored, unseen: []}))
+  pve.stub(JobRepository).list.returns(okAsync([]))
   pve.stub(AccessRepository).permissions.returns(okAsync(permissions as never))
   pve
     .stub(StorageRepository)
@@ -71,7 +74,7 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
   })
   const autopilot = new StubAutopilot({
     connect: async () => ok(pve),
-    state: {runs: () => [{id: RUN}], rootId: () => undefined, setRootId() {}},
+    state: {runs: (_limit: number, id: string) => (id === RUN ? [{id}] : []), rootId: () => undefined, setRootId() {}},
   })
   const target = copy === undefined ? primaryTarget(DEFAULTS, db) : {name: 'db@copy', service: db, destination: copy}
   const destination = (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()
@@ -112,12 +115,12 @@ describe('a Proxmox storage', () => {
     expect(vzdump.firstCall.args[1]).to.include({storage: 'nas', mode: 'snapshot', remove: false})
   })
 
-  it('does not trust a second backup of the guest with the note of a known one', async () => {
+  it('does not take a second backup with the note of a known one for its own', async () => {
     const {destination, pve, stored} = await setUp()
     pve.stub(BackupRepository).config.returns(okAsync('smbios1: uuid=1234\n'))
     stored.push(volume('nas:backup/forged'), volume('nas:backup/real'))
     const {replicas} = (await destination.list({known: [receipt('nas:backup/real')]}))._unsafeUnwrap()
-    expect(replicas.map(({isAuthentic}) => isAuthentic)).to.deep.equal([false, true])
+    expect(replicas.map(({isExternal}) => isExternal)).to.deep.equal([true, undefined])
   })
 
   it('gives up after three vzdump attempts without a backup', async () => {
@@ -159,16 +162,28 @@ describe('a Proxmox storage', () => {
     expect([(await store()).isOk(), tasks, vzdump.callCount]).to.deep.equal([true, ['running'], 0])
   })
 
-  it("lists only complete backups with the service's mark", async () => {
-    const {destination, stored} = await setUp()
+  it('lists every complete backup of the guest, and deletes only its own', async () => {
+    const {destination, pve, stored} = await setUp()
+    pve.stub(BackupRepository).config.returns(okAsync('smbios1: uuid=1234\n'))
     stored.push(
       volume('nas:backup/mine', {protected: true, verified: false}),
       volume('nas:backup/manual', {notes: 'by hand'}),
       volume('nas:backup/incomplete', {sizeBytes: 1}),
+      volume('nas:backup/safety', {safetyCopy: true}),
       volume('nas:backup/photos', {notes: `photos (homelab ${RUN} photos)`}),
     )
     const {replicas} = (await destination.list({known: []}))._unsafeUnwrap()
-    expect(replicas.map(({receipt: {id}}) => id)).to.deep.equal(['nas:backup/mine'])
+    expect(replicas.map(({receipt: {id}}) => id)).to.deep.equal([
+      'nas:backup/mine',
+      'nas:backup/manual',
+      'nas:backup/photos',
+    ])
+    for (const external of replicas.slice(1)) {
+      expect(external).to.include({isAuthentic: true, isExternal: true})
+      for (const claimed of [external.receipt, receipt(external.receipt.id)])
+        expect((await destination.delete([claimed]))._unsafeUnwrapErr().kind).to.equal('protected')
+    }
+
     expect(replicas[0]).to.deep.include({
       isProtected: true,
       isVerified: true,

@@ -6,8 +6,9 @@ import type {Replica} from '../../catalog/records.js'
 import {heldReplicas} from '../../catalog/retention.js'
 import {GRACE_SECONDS} from '../../catalog/schedule.js'
 import {backupVerdict, serviceStatus} from '../../catalog/status.js'
+import {schedulesOf} from '../../catalog/target-status.js'
 import {isUsable, verdict} from '../../catalog/verdict.js'
-import type {ServiceSettings} from '../../settings/settings.js'
+import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.js'
 import {primaryTarget} from '../../settings/target.js'
 import type {BackupAttempt} from '../../state/state.js'
 
@@ -43,7 +44,7 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   const {settings, state, timing} = autopilot
   const today = localDay(timing.now(), settings.timeZone)
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
-  const dueTimes = firstDueTimes(autopilot, today - CALENDAR_DAYS * DAY_MS)
+  const dueBySchedule = new Map<string, number[]>()
   const attempts = new Map<string, BackupAttempt[]>()
   // Read further back than the calendar shows. Days before a service's first backup do not count as missed, so we need
   // to know whether there were earlier backups.
@@ -54,6 +55,10 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
 
   const services = settings.services.filter(({backup, isGone}) => backup || isGone)
   const rows = services.map((service) => {
+    const schedules = schedulesOf(autopilot, primaryTarget(settings, service))
+    const key = `${schedules.backup.schedule} ${schedules.timeZone}`
+    const dueTimes = dueBySchedule.get(key) ?? firstDueTimes(schedules, today - CALENDAR_DAYS * DAY_MS, timing.now())
+    dueBySchedule.set(key, dueTimes)
     const byDay = statesByDay(autopilot, service, attempts.get(service.name) ?? [], dueTimes)
     return {service: service.name, states: days.map((day) => byDay.get(day) ?? 'none')}
   })
@@ -74,8 +79,9 @@ function statesByDay(
   const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
 
   // Do not mark days before the first recorded backup attempt as missed. The state database may have been rebuilt,
-  // which erases the history of expired backups.
-  const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
+  // which erases the history of expired backups. The backups that a Proxmox job has pruned leave no history either.
+  const hasJob = autopilot.catalog.owningJob(primaryTarget(autopilot.settings, service)) !== undefined
+  const trackedSince = Math.min(newestTime || Infinity, ...(hasJob ? [] : attempts.map(({time}) => time)))
   const backupTimes = [...stored, ...made].map(({time}) => time)
   const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)
   const failedTimes = attempts.filter(({isOk}) => !isOk).map(({time}) => time)
@@ -123,12 +129,12 @@ function groupByDay(entries: readonly DatedState[], timeZone: string): Map<numbe
  * Returns the time of the first scheduled backup on each day. A time is omitted if it is so recent that its backup may
  * still be running.
  */
-function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since: number): number[] {
+function firstDueTimes({backup, timeZone}: AutopilotSettings, since: number, now: number): number[] {
   const times = new Map<number, number>()
   let after = since
   for (;;) {
     const due = (nextScheduled(backup.schedule, after / 1000, timeZone) ?? Infinity) * 1000
-    if (due + GRACE_MS > timing.now()) return [...times.values()]
+    if (due + GRACE_MS > now) return [...times.values()]
     const day = localDay(due, timeZone)
     if (!times.has(day)) times.set(day, due)
     // The calendar needs only one backup time per day, so skip to the next day. Stepping through a schedule such as

@@ -1,12 +1,13 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {guestLabel} from '../../../domain/guest.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
-import type {Destination} from '../../catalog/destination.js'
+import type {Destination, OwningJob} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
 import {reachableGuest} from '../../hypervisors/proxmox/capture.js'
 import {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import type {DestinationKind} from '../kind.js'
 import {listBackups} from './listing.js'
+import {owningJob} from './owning-job.js'
 import {checkCopyable, listFiles, openBackup, verifyBackup} from './reading.js'
 import {vzdumpUpload} from './upload.js'
 import {deleteVolume, findVolume, isProxmoxStorage, storageOf, type StorageContext} from './volumes.js'
@@ -27,6 +28,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
     distance: 1,
     describe: (batch) => describe(context(batch)),
     list: (options) => listBackups(context(options.batch), options),
+    owningJob: (batch) => currentJob(context(batch)),
     begin: (label, options) => okAsync(vzdumpUpload(context(), label, options)),
     get: (receipt, onDamage) => openBackup(context(), receipt, onDamage),
     checkCopyable: (accepted, receipt, batch) => checkCopyable(context(batch), accepted, receipt),
@@ -34,7 +36,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
     verify: (receipt, depth) => verifyBackup(context(), receipt, depth),
     delete: (receipts) =>
       safeTry(async function* () {
-        for (const {id} of receipts) yield* deleteVolume(context(), id)
+        for (const receipt of receipts) yield* deleteVolume(context(), receipt)
         return ok()
       }),
     deletionProbe: {
@@ -49,6 +51,13 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
         return ok()
       }),
   }
+}
+
+function currentJob(context: StorageContext): Async<OwningJob | undefined> {
+  return safeTry(async function* () {
+    const guest = yield* context.reads.guest(context.service)
+    return owningJob(context.reads, guest, yield* storageOf(context, guest))
+  })
 }
 
 function describe(context: StorageContext): Async<string> {

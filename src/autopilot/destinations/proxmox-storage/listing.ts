@@ -1,20 +1,24 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
+import {serviceIn} from '../../../domain/backup/autopilot-mark.js'
 import {ownerLabel, parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
-import type {Listed, Listing, ListOptions} from '../../catalog/destination.js'
+import type {BackupInventory} from '../../../services/backup/find.js'
+import type {Listed, Listing, ListOptions, OwningJob} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
-import type {Receipt} from '../../catalog/records.js'
+import {isPlaceholder, type Receipt} from '../../catalog/records.js'
 import {DEPLOY_AGAIN, isDeployed} from '../../hypervisors/proxmox/deployed.js'
 import {guestSelector} from '../../settings/settings.js'
 import {sharedDestination, targetsBefore} from '../../settings/target.js'
 import {ownershipOf} from './ownership.js'
+import {owningJob} from './owning-job.js'
 import {
   cannotList,
+  guestVolumes,
+  isOnBackupServer,
   isProxmoxStorage,
   listedOf,
-  markedVolumes,
   prunesItself,
   storageOf,
   vmidBeforeBreakIn,
@@ -30,20 +34,24 @@ interface Location {
   readonly guest: Guest | undefined
   readonly storage: string | undefined
   readonly vmid: number | undefined
+  readonly job?: OwningJob | undefined
 }
 
 /**
- * Lists the Proxmox backups whose notes name the service, newest first. Fails with `config-invalid` if the storage is
+ * Lists the backups of a guest, whoever made them, newest first. Fails with `config-invalid` if the storage is
  * not configured or is also used by another destination, or with the failure of a cluster request.
  */
 export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {
   return safeTry(async function* () {
-    const location = yield* locate(context, known)
-    const {guest, storage, vmid} = location
+    const location = yield* locate(context, known, withOthers === true)
+    const {guest, job, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
     // If no backups are found under the guest's VMID, search by service name too. The guest may have had a different
     // VMID when it was backed up.
-    const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
+    const hasNothingElse =
+      guest === undefined
+        ? !expected.some(({isAuthentic}) => isAuthentic)
+        : expected.every(({isAuthentic, isExternal}) => isExternal && !isAuthentic)
     // When listing backup copies, do not search other Proxmox storages. That would find the original backups, and count
     // them as copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
@@ -51,28 +59,40 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
     const isAnyGone = known.some(({id}) => !expected.some(({receipt}) => receipt.id === id))
     const isPruned = isAnyGone && storage !== undefined && (await prunesItself(context, storage))
+    const isServer = expected.some(({receipt}) => isOnBackupServer(receipt.id))
     return ok({
       address: storage === undefined ? 'the storages of the cluster' : `storage ${storage}`,
       ...(vmid !== undefined && {medium: String(vmid)}),
       ...(isPruned && {prunesItself: true as const}),
+      ...(isServer && {isPrunedByServer: true as const}),
+      ...defined({job}),
       replicas: [...expected, ...others].sort((a, b) => b.receipt.time - a.receipt.time),
     })
   })
 }
 
-function locate(context: StorageContext, known: readonly Receipt[]): Async<Location> {
-  const {destination, reads, service} = context
+function locate(context: StorageContext, known: readonly Receipt[], isSearch: boolean): Async<Location> {
+  const {autopilot, destination, reads, service} = context
+  const [newest] = known.toSorted((a, b) => b.time - a.time)
+  const recorded = parseBackupVolume(newest?.id ?? '')
   return safeTry(async function* () {
     const found = await reads.guest(service)
     if (found.isOk()) {
-      const storage = yield* storageOf(context, found.value)
-      yield* await checkDistinct(context, found.value, storage)
-      return ok({guest: found.value, storage, vmid: found.value.vmid})
+      const guest = found.value
+      const storage = await storageOf(context, guest)
+      if (storage.isErr()) {
+        // The backups must stay restorable after the job that named their storage was disabled.
+        const canList = destination.isPrimary && storage.error.kind === 'config-invalid' && (isSearch || recorded)
+        return canList ? ok({guest, storage: recorded?.storage, vmid: guest.vmid}) : err(storage.error)
+      }
+
+      yield* await checkDistinct(context, guest, storage.value)
+      // An unreadable job list must not prevent a restore.
+      const job = yield* owningJob(reads, guest, storage.value).orElse(() => ok(autopilot.catalog.owningJob(context)))
+      return ok({guest, storage: storage.value, vmid: guest.vmid, job})
     }
 
     if (found.error.kind !== 'not-found') return err(found.error)
-    const [newest] = known.toSorted((a, b) => b.time - a.time)
-    const recorded = parseBackupVolume(newest?.id ?? '')
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
     const storage = await storageOf(context, undefined)
     // The backup storage can depend on the guest's node, and a deleted guest has no node. So for the primary
@@ -106,21 +126,22 @@ async function checkDistinct(context: StorageContext, guest: Guest, storage: str
  */
 function listExpected(
   context: StorageContext,
-  {guest, storage, vmid}: Location,
+  {guest, job, storage, vmid}: Location,
   known: readonly Receipt[],
 ): Async<Listed[]> {
   return safeTry(async function* () {
     if (storage === undefined || vmid === undefined) return ok([])
-    const [type] = guestSelector(context.service)
-    const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
-    const volumes = markedVolumes(context, backups)
+    const hasJob = job !== undefined
+    const {backups, unseen} = yield* listVmid(context, storage, vmid, {hasJob, hadBackups: known.length > 0})
+    const isHidden = backups.some(({detailsHidden}) => detailsHidden)
+    const examined = isHidden ? known : known.filter((receipt) => !isPlaceholder(receipt))
+    const volumes = guestVolumes(context, backups, examined)
     // An unreachable node may hold backups from before the guest was migrated. Ignore such a node only if all known
     // backups were found and the guest is now on another node.
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))
-    if (backups.length === 0) yield* checkVisible(context, storage, vmid)
-    const {foreign, own} = await ownershipOf(context, guest, volumes, known)
+    const {foreign, own} = await ownershipOf(context, {guest, hasJob}, volumes, examined)
     const replicas: Listed[] = []
     for (const volume of volumes) {
       // Some storages report no size. Use the recorded size then, so that the backup does not look truncated.
@@ -134,6 +155,23 @@ function listExpected(
     }
 
     return ok(replicas)
+  })
+}
+
+/** Lists the backups of a VMID. A read-only login gets an empty list, so an unexpected one is checked a second way. */
+function listVmid(
+  context: StorageContext,
+  storage: string,
+  vmid: number,
+  {hadBackups, hasJob}: {readonly hadBackups: boolean; readonly hasJob: boolean},
+): Async<BackupInventory> {
+  const {reads, service} = context
+  const [type] = guestSelector(service)
+  return safeTry(async function* () {
+    const visible = yield* reads.guestBackups(storage, {vmid, type})
+    if (visible.backups.length > 0) return ok(visible)
+    if (!hasJob) yield* checkVisible(context, storage, vmid)
+    return hasJob || hadBackups ? reads.backupsWithHidden(storage, {vmid, type}) : ok(visible)
   })
 }
 
@@ -165,15 +203,16 @@ function checkVisible({autopilot, reads, service}: StorageContext, storage: stri
 function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
   const {reads, service} = context
   const [type] = guestSelector(service)
+  const hasVmid = (backup: Backup): boolean => vmid !== undefined && backup.vmid === vmid && backup.type === type
   return safeTry(async function* () {
-    const {backups, unseen} = yield* reads.markedBackups(service, isEverywhere ? undefined : storage)
-    const volumes = markedVolumes(context, backups)
+    const {backups, unseen} = yield* reads.backups(isEverywhere ? undefined : storage)
+    const candidates = backups.filter((backup) => hasVmid(backup) || serviceIn(backup.notes) === service.name)
+    const volumes = guestVolumes(context, candidates)
     if (guest === undefined && volumes.length === 0 && unseen[0] !== undefined) return err(cannotList(unseen[0]))
     const replicas: Listed[] = []
     for (const volume of volumes) {
-      const hasVmid = vmid !== undefined && volume.vmid === vmid && volume.type === type
-      if (hasVmid && volume.storage === storage) continue
-      const origin = hasVmid ? `storage ${volume.storage}` : formerGuest(volume)
+      if (hasVmid(volume) && volume.storage === storage) continue
+      const origin = hasVmid(volume) ? `storage ${volume.storage}` : formerGuest(volume)
       replicas.push({...(await listedOf(context, volume)), isAuthentic: false, origin})
     }
 

@@ -1,5 +1,5 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
-import {markOf, runIn} from '../../../domain/backup/autopilot-mark.js'
+import {markOf} from '../../../domain/backup/autopilot-mark.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync} from '../../../domain/failure.js'
@@ -20,13 +20,12 @@ import {checksumOfVolume} from '../../hypervisors/proxmox/volume-files.js'
 import {copyTargets} from '../../settings/target.js'
 import {
   deleteVolume,
-  findVolume,
   isOnBackupServer,
   isProxmoxStorage,
   listedOf,
-  markedVolumes,
+  guestVolumes,
   storageOf,
-  type MarkedVolume,
+  type GuestVolume,
   type StorageContext,
 } from './volumes.js'
 
@@ -54,7 +53,7 @@ interface Dump {
  * the original backup in its notes.
  */
 export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, replaces}: UploadOptions): Upload {
-  let stored: {readonly volume: MarkedVolume; readonly checksum: string | undefined} | undefined
+  let stored: {readonly volume: GuestVolume; readonly checksum: string | undefined} | undefined
   return {
     write: ({native}) =>
       safeTry(async function* () {
@@ -100,14 +99,13 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
  * Deletes a damaged backup whose replacement exists, if the autopilot made it. A refusal does not fail the new backup:
  * the damaged one may be protected, or the backup server may not allow deletion.
  */
-async function removeReplaced(context: StorageContext, {id, run}: Receipt): Promise<void> {
+async function removeReplaced(context: StorageContext, damaged: Receipt): Promise<void> {
   if (context.destination.isImmutable) return
-  const volume = await findVolume(context, id).unwrapOr(undefined)
-  if (runIn(volume?.notes, context.service.name) === run) await deleteVolume(context, id).unwrapOr(undefined)
+  await deleteVolume(context, damaged).unwrapOr(undefined)
 }
 
 /** Runs vzdump unless the storage already has the backup of this run, as it may after an interruption. */
-function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVolume; warnings: readonly string[]}> {
+function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: GuestVolume; warnings: readonly string[]}> {
   const {guest, ignored, run, storage, waitOptions} = dump
   const {autopilot, pve, reads} = context
   return safeTry(async function* () {
@@ -116,7 +114,7 @@ function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVol
     for (let attempts = 0; ; attempts++) {
       const laterWarnings = yield* waitForRunningBackups(context, dump)
       const {backups} = yield* pve.service(BackupInventoryService).list({storages: [storage]}, [guest])
-      const volumes = markedVolumes(context, backups).filter((marked) => marked.volume !== ignored)
+      const volumes = guestVolumes(context, backups).filter((marked) => marked.volume !== ignored)
       await endTemporaryProtection(context, volumes)
       const volume = volumes.find((marked) => marked.run === run)
       if (volume !== undefined) return ok({volume, warnings: attempts === 0 ? laterWarnings : warnings})
@@ -143,7 +141,7 @@ function protectedRunKey({name}: StorageContext): string {
  * Unprotects the backup of a run that was interrupted before it could do so. Such backups would never expire, and would
  * use up the storage's `max-protected-backups`.
  */
-async function endTemporaryProtection(context: StorageContext, volumes: readonly MarkedVolume[]): Promise<void> {
+async function endTemporaryProtection(context: StorageContext, volumes: readonly GuestVolume[]): Promise<void> {
   const {autopilot, pve} = context
   const run = autopilot.state.rootId(protectedRunKey(context))
   if (run === undefined || run === '') return
@@ -186,7 +184,7 @@ function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump
  * Computes the checksum of a new vzdump archive that will be copied to another destination. The checksum reveals any
  * tampering between the backup and the copy. Returns undefined if there is no SSH access to the node.
  */
-async function checksumForCopies(context: StorageContext, volume: MarkedVolume): Promise<string | undefined> {
+async function checksumForCopies(context: StorageContext, volume: GuestVolume): Promise<string | undefined> {
   const {autopilot, destination, service} = context
   const isCopiedAsFile = copyTargets(autopilot.settings, [service]).some((copy) => !isProxmoxStorage(copy))
   if (!destination.isPrimary || !isCopiedAsFile || isOnBackupServer(volume.volume)) return undefined

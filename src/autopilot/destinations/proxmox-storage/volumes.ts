@@ -2,7 +2,7 @@ import {err, ok, okAsync, safeTry} from 'neverthrow'
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {keepsAll, parseRetention} from '../../../domain/backup/retention.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -11,11 +11,13 @@ import {BackupInventoryService, type UnlistedStorage} from '../../../services/ba
 import type {Autopilot} from '../../autopilot.js'
 import type {Listed} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
-import type {Damage} from '../../catalog/records.js'
+import type {Damage, Receipt} from '../../catalog/records.js'
 import type {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import {taskOptions} from '../../hypervisors/proxmox/tasks.js'
 import {nameOf} from '../../hypervisors/proxmox/volume-files.js'
+import {externalRunId} from '../../settings/run.js'
 import {isInCluster, type Target} from '../../settings/target.js'
+import {jobsOfGuest} from './owning-job.js'
 import {backupStorage} from './storage-choice.js'
 
 /** The context of one operation on the backups of a guest on a Proxmox storage. */
@@ -25,11 +27,8 @@ export interface StorageContext extends Target {
   readonly reads: ClusterReads
 }
 
-/**
- * A complete Proxmox backup whose notes name the service. It might still come from another tool or user, because anyone
- * who is allowed to back up a guest can write such notes.
- */
-export interface MarkedVolume extends Backup {
+/** A complete Proxmox backup, and the run ID that links it to its copies. */
+export interface GuestVolume extends Backup {
   readonly run: string
 }
 
@@ -58,14 +57,20 @@ export function isProxmoxStorage({destination: {backup, isPrimary}, service}: Ta
 
 /**
  * Returns the Proxmox storage for a service's backups at a destination. The service's own `storage` setting applies
- * only to the primary destination. Returns the failures of `backupStorage`.
+ * only to the primary destination. If the config file names no primary storage, it is that of the guest's most frequent
+ * backup job. Returns the failures of `backupStorage`.
  */
 export function storageOf(
   {destination, reads, service}: Pick<StorageContext, 'destination' | 'reads' | 'service'>,
   guest: Guest | undefined,
 ): Async<string> {
   if (destination.isPrimary && service.storage !== undefined) return okAsync(service.storage)
-  return backupStorage(reads, destination.backup, guest)
+  const configured = backupStorage(reads, destination.backup, guest)
+  if (guest === undefined || !destination.isPrimary || destination.backup.server !== undefined) return configured
+  return configured.orElse((failed) => {
+    if (failed.kind !== 'config-invalid') return err(failed)
+    return jobsOfGuest(reads, guest).andThen(([job]) => (job === undefined ? err(failed) : ok(job.storage)))
+  })
 }
 
 /**
@@ -78,35 +83,63 @@ export function vmidBeforeBreakIn({autopilot, destination, service}: StorageCont
   return autopilot.installation.cutoff?.guests?.find((guest) => guest.service === service.name)?.vmid
 }
 
-export function markedVolumes(context: StorageContext, volumes: readonly Backup[]): MarkedVolume[] {
-  const vmid = vmidBeforeBreakIn(context)
-  return volumes.flatMap((volume) => {
-    const unmarked = vmid !== undefined && volume.vmid === vmid ? `unmarked-${Date.parse(volume.time)}` : undefined
-    const run = runIn(volume.notes, context.service.name) ?? unmarked
-    return run === undefined || volume.sizeBytes === INCOMPLETE_SIZE ? [] : [{...volume, run}]
-  })
+/**
+ * Returns the complete backups with their run IDs, whoever made them. The safety copies of in-place restores are left
+ * out, because they hold the state that the user wanted to get rid of.
+ */
+export function guestVolumes(
+  {service}: StorageContext,
+  volumes: readonly Backup[],
+  known: readonly Receipt[] = [],
+): GuestVolume[] {
+  const recordedRuns = new Map(known.map(({id, run}) => [id, run]))
+  return volumes
+    .filter(({safetyCopy, sizeBytes}) => sizeBytes !== INCOMPLETE_SIZE && !safetyCopy)
+    .map((volume) => {
+      const marked = runIn(volume.notes, service.name)
+      // Notes can be copied, so a second backup with the mark of a known one is not the autopilot's.
+      const unused = known.some(({run}) => run === marked) ? undefined : marked
+      return {...volume, run: recordedRuns.get(volume.volume) ?? unused ?? externalRunId(Date.parse(volume.time))}
+    })
+}
+
+function isMadeByRun({service}: StorageContext, {notes}: Backup, run: string): boolean {
+  return runIn(notes, service.name) === run
 }
 
 /**
- * Looks up a volume. Returns undefined only if it is certainly gone, and fails with `unreachable` if it may be on an
- * offline node.
+ * Looks up a volume. Returns undefined only if it is certainly gone. Fails with `unreachable` if it may be on an
+ * offline node, and with `permission` if the login may not read it.
  */
 export function findVolume({pve}: StorageContext, id: string): Async<Backup | undefined> {
   const {storage, vmid} = parseBackupVolume(id) ?? {}
+  const inventory = pve.service(BackupInventoryService)
+  const places = storage === undefined ? {} : {storages: [storage]}
+  const owners = vmid === undefined ? undefined : [{vmid}]
   return safeTry(async function* () {
-    const {backups, unseen} = yield* pve
-      .service(BackupInventoryService)
-      .list(storage === undefined ? {} : {storages: [storage]}, vmid === undefined ? undefined : [{vmid}])
+    const visible = yield* inventory.list(places, owners)
+    const {backups, unseen} = visible.backups.length > 0 ? visible : yield* inventory.listWithHidden(places, owners)
     const found = backups.find(({volume}) => volume === id)
+    if (found?.detailsHidden) {
+      return fail('permission', `this login is not allowed to read backup ${id}`, {
+        hint: `It needs VM.Backup on /vms/${vmid} and Datastore.AllocateSpace on /storage/${storage}`,
+      })
+    }
+
     return found === undefined && unseen[0] !== undefined ? err(cannotList(unseen[0])) : ok(found)
   })
 }
 
-/** Deletes a volume unless it is already gone. Fails with `protected` for a protected one. */
-export function deleteVolume(context: StorageContext, id: string): Async<void> {
+/**
+ * Deletes a backup unless it is already gone. Fails with `protected` if it is protected, or if its notes do not show
+ * that the autopilot made it. Every deletion of a guest's backup must go through this function.
+ */
+export function deleteVolume(context: StorageContext, {id, run}: Pick<Receipt, 'id' | 'run'>): Async<void> {
   return safeTry(async function* () {
     const volume = yield* findVolume(context, id)
     if (volume === undefined) return ok()
+    if (!isMadeByRun(context, volume, run))
+      return fail('protected', `backup ${id} is kept, because the autopilot did not make it`)
     const deleted = await context.pve.service(BackupChangeService).delete(volume, taskOptions(context.autopilot))
     return deleted.isErr() && deleted.error.kind !== 'not-found' ? err(deleted.error) : ok()
   })
@@ -128,7 +161,7 @@ export function failedVerification({verified, volume}: Backup): Damage | undefin
  * Converts a Proxmox backup volume to an entry in the list of backups. Does not check which guest the backup belongs
  * to.
  */
-export async function listedOf(context: StorageContext, volume: MarkedVolume): Promise<Omit<Listed, 'isAuthentic'>> {
+export async function listedOf(context: StorageContext, volume: GuestVolume): Promise<Omit<Listed, 'isAuthentic'>> {
   const {run, sizeBytes = 0, time} = volume
   const damage = failedVerification(volume)
   return {
@@ -138,6 +171,7 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
     ...(damage !== undefined && {damage}),
     ...(isOnBackupServer(volume.volume) && {serverVerification: volume.verified === undefined ? 'pending' : 'done'}),
     ...(volume.protected && {isProtected: true}),
+    ...(!isMadeByRun(context, volume, run) && {isExternal: true}),
   }
 }
 

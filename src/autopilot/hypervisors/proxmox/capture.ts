@@ -3,7 +3,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import {isSameGuest} from '../../../domain/guest/identity.js'
+import {configuredName, isSameGuest} from '../../../domain/guest/identity.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
@@ -81,13 +81,16 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
   return safeTry(async function* () {
     const found = await pve.service(BackupInventoryService).find(volume)
     if (found.isErr()) return found.error.kind === 'not-found' ? ok() : err(found.error)
-    const formerName = /^(\S+) \(homelab /.exec(found.value.notes ?? '')?.[1]
+    const notedName = /^(\S+) \(homelab /.exec(found.value.notes ?? '')?.[1]
+    if (notedName === guest.name) return ok()
+    const text = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
+    const saved = parseSavedConfig(text).values
+    const formerName = notedName ?? configuredName(saved)
     if (formerName === undefined || formerName === guest.name) return ok()
     const current = yield* pve.repository(GuestRepository).config(guest)
-    const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
     // The guest's name differs from the name in its backup. Either it was renamed, or another guest has taken its VMID.
     // Compare the UUID or MAC addresses to find out.
-    if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
+    if (isSameGuest(guest.type, current, saved)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
       hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
@@ -133,6 +136,6 @@ function lastVolumeOf(
     if (recorded !== undefined) return ok(recorded.id)
     const destination = yield* autopilot.drivers.destination(primaryTarget(autopilot.settings, service))
     const {replicas} = yield* destination.list({known: earlier, withOthers: 'never'})
-    return ok(replicas.map(({receipt}) => receipt).find(hasVmid)?.id)
+    return ok(replicas.find(({isExternal, receipt}) => !isExternal && hasVmid(receipt))?.receipt.id)
   })
 }

@@ -1,11 +1,16 @@
-import {ok, safeTry} from 'neverthrow'
-import {serviceIn} from '../../../domain/backup/autopilot-mark.js'
-import type {Backup} from '../../../domain/backup/backup.js'
+import {err, ok, safeTry} from 'neverthrow'
 import type {ClusterResources, ClusterStatus} from '../../../domain/cluster/resources.js'
 import type {Guest} from '../../../domain/guest.js'
+import type {BackupJob} from '../../../domain/job/job.js'
+import {scheduledJobs} from '../../../domain/job/last-run.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import type {TaskSummary} from '../../../domain/task/task.js'
 import {AccessRepository} from '../../../repositories/access/access.js'
+import {JobRepository} from '../../../repositories/cluster/jobs.js'
+import {NodeRepository} from '../../../repositories/node/nodes.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {Visibility} from '../../../services/access/visibility.js'
 import {BackupInventoryService, isBackupOf, type BackupInventory, type Owner} from '../../../services/backup/find.js'
@@ -99,28 +104,57 @@ export class ClusterReads {
     )
   }
 
-  /**
-   * Lists the backups whose notes name a service, whatever their VMID.
-   * @param storage by default, all storages
-   */
-  markedBackups(service: ServiceSettings, storage?: string): Async<BackupInventory> {
-    const listed = this.#once(`marked ${storage ?? ''}`, () =>
+  /** Returns the backup jobs that will run, most frequent first. A login without Sys.Audit on `/` sees none. */
+  scheduledJobs(): Async<readonly BackupJob[]> {
+    return this.#once('jobs', () =>
       this.pve
-        .service(BackupInventoryService)
-        .list(storage === undefined ? {} : {storages: [storage]})
-        .map(({backups, unseen}) => ({byService: groupByService(backups), unseen})),
+        .repository(JobRepository)
+        .list()
+        .map((jobs) => scheduledJobs(jobs, this.pve.serverClock.now()))
+        .orElse((failed) => (failed.kind === 'permission' ? ok([]) : err(failed))),
     )
-    return listed.map(({byService, unseen}) => ({backups: byService.get(service.name) ?? [], unseen}))
+  }
+
+  /** Returns the storage of the backup jobs that name none. */
+  defaultStorage(node: string): Async<string> {
+    const defaults = this.#once(`defaults ${node}`, () => this.pve.repository(BackupRepository).defaults(node))
+    return defaults.map(({storage = 'local'}) => storage)
+  }
+
+  timeZone(node: string): Async<string> {
+    return this.#once(`time zone ${node}`, () => this.pve.repository(NodeRepository).timeZone(node))
+  }
+
+  recentTasks(): Async<readonly TaskSummary[]> {
+    return this.#once('tasks', () => this.pve.repository(TaskRepository).recent())
   }
 
   /**
-   * Lists a guest's backups on a storage. May omit backups whose notes lack the service name.
+   * Lists the backups of all guests.
+   * @param storage by default, all storages
+   */
+  backups(storage?: string): Async<BackupInventory> {
+    return this.#once(`all backups ${storage ?? ''}`, () =>
+      this.pve.service(BackupInventoryService).list(storage === undefined ? {} : {storages: [storage]}),
+    )
+  }
+
+  /** Lists a guest's backups on a storage, including those whose details Proxmox VE hides from a read-only login. */
+  backupsWithHidden(storage: string, owner: Owner): Async<BackupInventory> {
+    const listed = this.#once(`hidden backups ${storage}`, () =>
+      this.pve.service(BackupInventoryService).listWithHidden({storages: [storage]}),
+    )
+    return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => isBackupOf(backup, owner)), unseen}))
+  }
+
+  /**
+   * Lists a guest's backups on a storage.
    * The first call queries just one guest, to test quickly that the storage responds. Calls for other guests share one
    * listing of the whole storage if possible.
    */
-  guestBackups(service: ServiceSettings, storage: string, owner: Owner): Async<BackupInventory> {
+  guestBackups(storage: string, owner: Owner): Async<BackupInventory> {
     const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])
-    const listAll = () => this.markedBackups(service, storage)
+    const listAll = () => this.backups(storage)
     const first = this.#once(`backups ${storage}`, listAlone)
     if (this.#isFirst(`owner on ${storage}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
     return safeTry(async function* () {
@@ -139,16 +173,4 @@ export class ClusterReads {
     if (!this.#answers.has(key)) this.#answers.set(key, read())
     return this.#answers.get(key) as T
   }
-}
-
-function groupByService(backups: readonly Backup[]): ReadonlyMap<string | undefined, readonly Backup[]> {
-  const groups = new Map<string | undefined, Backup[]>()
-  for (const backup of backups) {
-    const service = serviceIn(backup.notes)
-    const group = groups.get(service) ?? []
-    group.push(backup)
-    groups.set(service, group)
-  }
-
-  return groups
 }

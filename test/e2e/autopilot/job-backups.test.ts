@@ -1,0 +1,212 @@
+import {gzipSync} from 'node:zlib'
+import path from 'node:path'
+import {expect} from 'chai'
+import {ok} from 'neverthrow'
+import {Autopilot} from '../../../src/autopilot/autopilot.js'
+import {targetStatus} from '../../../src/autopilot/catalog/target-status.js'
+import {backupCalendar} from '../../../src/autopilot/dashboard/data/calendar.js'
+import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
+import {BackupRuns} from '../../../src/autopilot/jobs/backup.js'
+import {chooseBackup, knownBackups} from '../../../src/autopilot/jobs/backups.js'
+import {CopyRuns} from '../../../src/autopilot/jobs/replicate.js'
+import {refreshTargets, verifyTarget} from '../../../src/autopilot/jobs/scrub.js'
+import type {BackupSettings, DestinationSettings} from '../../../src/autopilot/settings/settings.js'
+import {copyTargets, primaryTarget} from '../../../src/autopilot/settings/target.js'
+import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
+import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {copyDestination, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
+import {pveFor, startCluster} from '../../helpers/cluster.js'
+import {memoryDatabase} from '../../helpers/memory-database.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+
+const DAY = 86_400
+const OPTIONS = {accept: false, parallel: 1, signal: new AbortController().signal}
+const scratch = guestService('scratch', 'vm', {vmid: 103})
+
+describe('the backups of a Proxmox job in the catalog', () => {
+  let lab: StorageLab
+  let autopilot: Autopilot
+
+  beforeEach(async () => {
+    const options = {vmid: '103', storage: 'nas', compress: 'gzip', 'prune-backups': 'keep-last=3'}
+    const server = {server: '192.0.2.10', datastore: 'main', username: 'pve@pbs'}
+    const pbs = {
+      storage: 'pbs',
+      type: 'pbs',
+      content: ['backup'],
+      shared: 1,
+      totalBytes: 4e12,
+      options: server,
+    } as const
+    const backupJobs = [{id: 'nightly', schedule: '02:00', pastRuns: 3, options}]
+    lab = new StorageLab(
+      await startCluster({
+        speed: 'stepped',
+        fixture: {...demoBackups, backupJobs, storages: [...demoBackups.storages!, pbs]},
+      }),
+    )
+    // Start at noon, so that the job never runs by chance.
+    await lab.cluster.simulator.advance(1.5 * DAY - ((now() / 1000) % DAY))
+  })
+  afterEach(() => lab.stop())
+
+  const now = (): number => Math.floor(lab.cluster.simulator.world.clock.nowMs())
+  const store = () => lab.cluster.simulator.world.store
+  const primary = () => primaryTarget(autopilot.settings, scratch)
+  const backups = () => knownBackups(autopilot, primary())
+  const state = (): string => targetStatus(autopilot, primary(), now()).state
+  const findings = (): string[] => autopilot.catalog.openFindings().map(({kind}) => kind)
+  const configReads = (): number => lab.cluster.requests.filter((sent) => sent.path.endsWith('extractconfig')).length
+
+  async function start(backup: Partial<BackupSettings> = {}, copies: DestinationSettings[] = []): Promise<void> {
+    const timing = {now, sleep: (ms: number) => lab.cluster.simulator.advance(ms / 1000), random: Math.random}
+    const pve = pveFor(lab.cluster, timing)
+    const {installation} = new StubAutopilot({
+      settings: {...DEFAULTS, services: [scratch], copies, backup: {...DEFAULTS.backup, ...backup}},
+      timing,
+      database: await memoryDatabase(),
+      drivers: BuiltInDrivers,
+      programs: lab.autopilot().programs,
+      folderUse: 'create',
+      connect: async () => ok(pve),
+    })
+    autopilot = new Autopilot(installation)
+    await scanAfter(0)
+  }
+
+  async function scanAfter(seconds: number): Promise<void> {
+    await lab.cluster.simulator.advance(seconds)
+    await refreshTargets(autopilot.fresh(), [primary()])
+  }
+
+  async function backUp(): Promise<void> {
+    await lab.cluster.simulator.advance(60)
+    const {results} = await autopilot.fresh().part(BackupRuns).start([scratch], OPTIONS)
+    expect(results[0]?.ok, JSON.stringify(results)).to.equal(true)
+  }
+
+  function isScheduled(): Promise<boolean> {
+    const runs = autopilot.fresh().part(BackupRuns)
+    return runs.leaveToJobs(runs.plan([scratch], true), [scratch])
+  }
+
+  function setRole(roleid: string): void {
+    for (const [key] of [...store().of('acl').entries()]) store().of('acl').update(key, {roleid})
+  }
+
+  it('shows the history without a configured storage, and reads each saved configuration once', async () => {
+    await start()
+    expect(backupCalendar(autopilot).rows[0]?.states.slice(-4)).to.eql(['none', 'verified', 'verified', 'verified'])
+    await scanAfter(DAY)
+    await scanAfter(60)
+    expect([state(), backups().length, configReads(), findings()]).to.deep.equal(['ok', 3, 4, []])
+  })
+
+  it('schedules its own backup only while the job is disabled', async () => {
+    await start({storage: 'nas'})
+    expect([await isScheduled(), autopilot.state.runs(1)]).to.deep.equal([false, []])
+    store().of('backupJobs').update('nightly', {enabled: 0})
+    expect(await isScheduled()).to.equal(true)
+  })
+
+  it('deletes nothing beside a job, and only its own backups without one', async () => {
+    await start({storage: 'nas', retention: {last: 1}})
+    const existing = backups().map(({id}) => id)
+    await backUp()
+    await backUp()
+    expect(backups()).to.have.length(5)
+    store().of('backupJobs').delete('nightly')
+    await backUp()
+    expect(
+      backups()
+        .slice(1)
+        .map(({id}) => id),
+    ).to.deep.equal(existing)
+  })
+
+  it('leaves pruning to a backup server, and notices if it does not prune', async () => {
+    await start({storage: 'pbs', retention: {last: 1}})
+    for (let count = 0; count < 31; count++) await backUp()
+    expect(findings()).to.deep.equal([])
+    await backUp()
+    expect([backups().length, findings()]).to.deep.equal([32, ['prune-failed']])
+  })
+
+  it("judges the age by the job's schedule, and still finds the backups when the job is gone", async () => {
+    store().of('backupJobs').update('nightly', {schedule: 'yearly'})
+    await start()
+    await scanAfter(5 * DAY)
+    expect(state()).to.equal('ok')
+    store().of('backupJobs').delete('nightly')
+    await scanAfter(3 * DAY)
+    expect(state()).to.equal('stale')
+    expect((await chooseBackup(autopilot, scratch))._unsafeUnwrap()).to.include({state: 'verified'})
+  })
+
+  for (const [name, count] of [
+    ['scratch', 3],
+    ['stranger', 2],
+  ] as const) {
+    it(`counts ${count} backups after a new guest named ${name} got the VMID`, async () => {
+      await start()
+      const {config} = store().of('guests').get(103)!
+      store()
+        .of('guests')
+        .update(103, {config: {...config, name, smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}})
+      await scanAfter(DAY)
+      expect(backups()).to.have.length(count)
+    })
+  }
+
+  it('watches with a read-only token, and adds the details when it gets more privileges', async () => {
+    setRole('PVEAuditor')
+    await start()
+    await scanAfter(DAY)
+    expect((await verifyTarget(autopilot, primary(), false))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect([state(), backups().length, findings()]).to.deep.equal(['ok', 3, []])
+    setRole('Administrator')
+    await scanAfter(60)
+    expect([state(), backups().filter(({sizeBytes}) => sizeBytes > 0).length, findings()]).to.deep.equal(['ok', 3, []])
+  })
+
+  it("holds a job's backup by protecting it, and never removes the user's protection", async () => {
+    await start()
+    const [first, second] = backups()
+    const protections = () => autopilot.catalog.replicas(primary()).map(({protection}) => protection)
+    lab.change(first!.id, {protected: true})
+    autopilot.catalog.saveHistory('scratch', {baselines: [first!, second!]})
+    await scanAfter(60)
+    expect(protections()).to.deep.equal(['user', 'hold', undefined])
+    autopilot.catalog.saveHistory('scratch', {baselines: []})
+    await scanAfter(60)
+    await scanAfter(60)
+    expect(protections()).to.deep.equal(['user', undefined, undefined])
+  })
+
+  it("copies the job's newest backup, and prunes those copies", async () => {
+    lab.contents = gzipSync('disk')
+    const retention = {last: 1}
+    await start({}, [
+      copyDestination('usb', {root: path.join(lab.folder, 'usb'), retention, compression: 'gzip'}),
+      copyDestination('second', {storage: 'local', retention}),
+    ])
+    await backUp()
+    for (let night = 0; night < 2; night++) {
+      await scanAfter(DAY)
+      const copies = autopilot.fresh().part(CopyRuns)
+      const {results} = await copies.start(copies.due(), OPTIONS)
+      expect(results.map((result) => result.ok || result.error.message)).to.deep.equal([true, true])
+    }
+
+    for (const target of copyTargets(autopilot.settings, [scratch]))
+      expect(knownBackups(autopilot, target).map(({run}) => run)).to.deep.equal([backups()[0]?.run])
+  })
+
+  it('copies nothing while the job is running', async () => {
+    await start({}, [copyDestination('second', {storage: 'local'})])
+    expect(autopilot.part(CopyRuns).due()).to.have.length(1)
+    await lab.cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
+    await scanAfter(DAY)
+    expect(autopilot.part(CopyRuns).due()).to.deep.equal([])
+  })
+})

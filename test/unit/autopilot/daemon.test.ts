@@ -130,7 +130,7 @@ describe('the daemon', () => {
         sendUnrecorded: async (alert: Alert) => (queue(alert), true),
       })
       .with(Monitor, {check: (...checked: Parameters<Monitor['check']>) => check(...checked)})
-      .with(BackupRuns, runOf('backup', all.file))
+      .with(BackupRuns, {...runOf('backup', all.file), leaveToJobs: async () => true})
       .with(RestoreTests, runOf('restore-test', all.file))
       .with(RollbackRuns, runOf('rollback', all.file))
       .with(UpdateRuns, runOf('update', all.file))

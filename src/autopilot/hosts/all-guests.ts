@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../../services/lookup/inventory.js'
@@ -54,7 +55,10 @@ export class AllGuests {
     const backedUp = before.filter((known) => !known.isGone && this.isStored(known))
     const real = await withoutTestGuests(pve, found.value.guests, restoreTests.vmids, backedUp)
     const guests = this.withTemplates(real.sort(byVmid))
-    const seen = await this.identified(pve, guests, before, isQuick)
+    // With a backup job, the first scan already finds backups, and these must stay linked to their guests.
+    const isFirstWithJobs =
+      isQuick && before.length === 0 && (await pve.repository(JobRepository).list().unwrapOr([])).length > 0
+    const seen = await this.identified(pve, guests, before, isQuick && !isFirstWithJobs)
     // A guest that is missing from the list may still exist: the login may lack the privilege to see it, or it may be
     // migrating.
     const missing = before.filter((known) => !known.isGone && !guests.some(({vmid}) => vmid === known.vmid))

@@ -144,6 +144,8 @@ function listExpected(
     const {foreign, own} = await ownershipOf(context, {guest, hasJob}, volumes, examined)
     const replicas: Listed[] = []
     for (const volume of volumes) {
+      const {name} = context.service
+      if (foreign.has(volume.volume) && (serviceIn(volume.notes) ?? name) !== name) continue
       // Some storages report no size. Use the recorded size then, so that the backup does not look truncated.
       const sizeBytes = volume.sizeBytes ?? known.find(({id}) => id === volume.volume)?.sizeBytes
       const listed = await listedOf(context, {...volume, ...defined({sizeBytes})})

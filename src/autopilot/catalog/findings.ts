@@ -71,11 +71,16 @@ export function isReminderDue(finding: Finding, now: number): boolean {
 }
 
 /**
- * False for problems that the user cannot dismiss and has to fix: a backup that is too old, or a destination that is
- * not immutable.
+ * False for problems that the user cannot dismiss and has to fix: a backup that is too old, a destination that is
+ * not immutable, or a finding of the audit, which has `audit.ignore` instead.
  */
 export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
-  return kind !== 'backup-too-old' && kind !== 'not-immutable'
+  return kind !== 'backup-too-old' && kind !== 'not-immutable' && kind !== 'audit'
+}
+
+/** True if a finding of the audit already says why a service has no recent backup. */
+export function explainsAge(findings: readonly Finding[], service: string): boolean {
+  return findings.some(({audit}) => audit?.faults.some((fault) => fault.service === service && fault.stopsBackups))
 }
 
 /**
@@ -88,7 +93,9 @@ export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
 
 /** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: Finding): string[] {
-  const {holds = [], id, kind, nextStep} = finding
+  const {audit, holds = [], id, kind, nextStep} = finding
+  if (audit !== undefined && audit.job === undefined)
+    return [nextStep, `If this is intended, add ${audit.code} or ${audit.code}:GUEST to audit.ignore of the context`]
   if (!canAcknowledge(finding)) return [nextStep]
   const held = holds.length === 0 ? '' : 'The last backup before this change is held (kept from deletion). '
   const howToClose =

@@ -1,3 +1,5 @@
+import type {AuditCode} from '../../domain/audit/codes.js'
+import type {Fault} from '../../domain/audit/finding.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
@@ -176,6 +178,8 @@ export const FINDING_KINDS = [
   'access-missing',
   // Problems with exporting the cluster's configuration.
   'export-failed',
+  // Problems and warnings of the backup audit.
+  'audit',
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
@@ -201,6 +205,26 @@ export interface FindingDraft {
    */
   readonly nextStep: string
   readonly holds?: readonly Hold[]
+  /** Set for the kind `audit`. */
+  readonly audit?: AuditDetails
+}
+
+export interface AuditDetails {
+  /** The code of the worst fault. */
+  readonly code: AuditCode
+  /** The ID of the Proxmox backup job that fails or does not run. */
+  readonly job?: string
+  /** The node or storage whose outage would explain the finding, such as `node pve2`. */
+  readonly outage?: string
+  readonly faults: readonly AuditedFault[]
+}
+
+/** The part of an audit finding that concerns one guest, or a job as a whole. */
+export interface AuditedFault extends Pick<Fault, 'code' | 'reason' | 'severity'> {
+  readonly vmid?: number
+  readonly service?: string
+  /** True if the service gets no new backups because of this fault. */
+  readonly stopsBackups: boolean
 }
 
 /** A problem or notice that is reported to the user. It stays open until it is resolved or acknowledged. */

@@ -1,3 +1,4 @@
+import type {AuditCode} from '../../domain/audit/codes.js'
 import {defined} from '../../domain/defined.js'
 import {isWithin} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
@@ -75,6 +76,8 @@ export interface CopyStatus {
 
 /** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
 export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
+  /** The code of a finding of the backup audit. */
+  readonly code?: AuditCode
   readonly nextSteps: readonly string[]
   readonly openedAt: string
   /** The run IDs of the backups that are protected from pruning because of this problem. */
@@ -106,7 +109,7 @@ export function serviceStatus(
     const targets = service.backup ? copyTargets(settings, [service]) : []
     const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
     const copies = copied.map(({status, target}) => copyStatus(state, target, status))
-    const findings = service.backup ? allFindings.filter((finding) => concernsService(finding, service, targets)) : []
+    const findings = service.backup ? findingsAbout(allFindings, service, targets) : []
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     // Health checks from before a guest was deleted no longer matter.
@@ -200,7 +203,15 @@ export function hasBackups({backup}: ServiceStatus): boolean {
 export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
   if (!service.backup) return []
   const copies = copyTargets(settings, [service])
-  return catalog.openFindings().filter((finding) => concernsService(finding, service, copies))
+  return findingsAbout(catalog.openFindings(), service, copies)
+}
+
+/** Returns the audit's findings that concern no service: those about a job, or about guests outside the config file. */
+export function clusterFindings({catalog}: CatalogView, now: number): FindingStatus[] {
+  return catalog
+    .openFindings(ALL_SERVICES)
+    .filter(({audit}) => audit?.faults.every(({service}) => service === undefined))
+    .map((finding) => findingStatus(finding, now))
 }
 
 export function findingStatus(finding: Finding, now: number): FindingStatus {
@@ -214,6 +225,7 @@ export function findingStatus(finding: Finding, now: number): FindingStatus {
     nextSteps: adviceFor(finding),
     openedAt: iso(openedAt),
     ...defined({
+      code: finding.audit?.code,
       destination,
       heldRuns: nonEmpty(holds.map(({run}) => run)),
       holdExpiresAt: expiry === undefined ? undefined : iso(expiry),
@@ -293,6 +305,16 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
+}
+
+function findingsAbout(findings: readonly Finding[], service: ServiceSettings, copies: readonly Target[]): Finding[] {
+  return findings.flatMap((finding): Finding[] => {
+    if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
+    // A failed job is only a warning for a guest that has been backed up since.
+    const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
+    const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'notice'
+    return faults.length === 0 ? [] : [{...finding, severity}]
+  })
 }
 
 function concernsService(

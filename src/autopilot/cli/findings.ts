@@ -2,7 +2,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import {failure} from '../../domain/failure.js'
 import type {UncoveredData} from '../catalog/source.js'
 import {isDataLoss} from '../catalog/findings.js'
-import {backupVerdict, type FindingStatus, type ServiceStatus} from '../catalog/status.js'
+import {backupVerdict, clusterFindings, type FindingStatus, type ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
 import {spaceWarning, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
@@ -32,6 +32,12 @@ export function openFindingLines(services: readonly ServiceStatus[], shown: read
     if (!shown.includes(finding.message)) return [heading, ...steps]
     return [`next steps for ${concerned.map((entry) => entry.name).join(', ')} (finding ${id}):`, ...steps]
   })
+}
+
+/** Formats the audit's findings that concern no service. The warning about unlisted guests already covers `no-job`. */
+export function clusterFindingLines(autopilot: Autopilot): string[] {
+  const findings = clusterFindings(autopilot, autopilot.timing.now())
+  return findings.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
 }
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */

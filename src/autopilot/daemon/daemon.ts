@@ -4,6 +4,7 @@ import type {ServiceChecks, ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import type {Autopilot} from '../autopilot.js'
+import {auditIfDue} from '../jobs/audit.js'
 import {allCopyTargets} from '../jobs/replicate.js'
 import {refreshTargets} from '../jobs/scrub.js'
 import {primaryTargets} from '../settings/target.js'
@@ -20,6 +21,8 @@ const DELIVERY_MS = 15_000
 const RECONNECT_MS = 15_000
 /** How often the daemon scans the destinations to confirm that the backups still exist. */
 const SCAN_MS = 15 * 60_000
+/** How often the daemon asks whether a Proxmox backup job has ended. */
+const AUDIT_MS = 5 * 60_000
 /** How often the daemon checks for new backups that need to be copied. */
 const COPY_MS = 60_000
 const MIN_BATCH_GAP_MS = 500
@@ -131,6 +134,7 @@ export class Daemon {
       this.scheduled(current, signal),
       this.every(DELIVERY_MS, current, () => this.outbox.deliver()),
       this.every(RECONNECT_MS, current, () => this.outage.check()),
+      this.every(AUDIT_MS, current, () => auditIfDue(this.autopilot)),
       this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
       ...(settings.copies.length === 0
         ? []

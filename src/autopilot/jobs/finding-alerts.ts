@@ -1,3 +1,4 @@
+import type {AuditCode} from '../../domain/audit/codes.js'
 import type {Autopilot} from '../autopilot.js'
 import {restoreCommand} from '../catalog/changes/wording.js'
 import {canAcknowledge, isDataLoss} from '../catalog/findings.js'
@@ -5,11 +6,12 @@ import type {Finding, FindingKind} from '../catalog/records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
 import {outageBehind} from '../runs/outages.js'
 import type {ProblemEvent, Severity} from '../settings/notification.js'
-import {PRIMARY} from '../settings/target.js'
+import {PRIMARY, primaryTarget} from '../settings/target.js'
 
 /** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
+  audit: () => 'backups are at risk',
   'backup-too-old': (noun) => `no recent ${noun}`,
   'component-empty': () => 'backup may be incomplete',
   'component-excluded': () => 'backup is incomplete',
@@ -32,12 +34,25 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'source-warning': () => 'backup finished with a warning',
 }
 
+const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
+  'backup-damaged': 'damaged backup',
+  'backup-failed': 'backup failed',
+  'backup-missing': 'backup is missing',
+  'job-disabled': 'backup job is disabled',
+  'job-storage-unusable': 'cannot use its storage',
+  'no-job': 'guests are not backed up',
+  'run-failed': 'ended with an error',
+  'run-missed': 'did not run',
+  'run-stuck': 'is stuck',
+  'same-node': 'backups would be lost with the node',
+}
+
 /**
  * Builds the alert for a backup problem. It suggests the command that fixes the problem, or else the command to
  * acknowledge it.
  */
 export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
-  const {destination, holds = [], id, kind, message} = finding
+  const {audit, destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
   const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
   const lines = [message, ...explanations]
@@ -50,18 +65,29 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   const fallback =
     canAcknowledge(finding) && !hasCommand
       ? nextStep(purpose, 'autopilot', 'ack', id)
-      : nextStep('To see more', 'autopilot', 'status')
+      : nextStep('To see more', ...(audit ? ['proxmox', 'backup', 'audit'] : ['autopilot', 'status']))
   const lastRun = autopilot.state.lastStep(name, destination === undefined ? 'backup' : 'copy')
   return {
     ...subjectOf(finding),
     event: eventOf(finding),
     severity: severityOf(finding),
     name,
-    title: TITLES[kind](destination === undefined ? 'backup' : 'copy'),
+    title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[kind](destination === undefined ? 'backup' : 'copy'),
     body: lines.join('\n'),
     nextStep: step ?? fallback,
-    outage: kind === 'backup-too-old' ? outageBehind(autopilot, lastRun) : undefined,
+    outage:
+      kind === 'backup-too-old' ? (outageBehind(autopilot, lastRun) ?? jobOutage(autopilot, name)) : audit?.outage,
   }
+}
+
+/** Returns the outage that keeps a Proxmox backup job from backing up a service, according to the health checks. */
+function jobOutage({catalog, health, settings}: Autopilot, name: string): string | undefined {
+  const service = settings.services.find((candidate) => candidate.name === name)
+  if (service === undefined || catalog.owningJob(primaryTarget(settings, service)) === undefined) return undefined
+  const results = health.last()
+  // A stopped guest has no health check that would name its node.
+  const offline = [...results.values()].find(({kind, state}) => (kind === 'api' || kind === 'node') && state === 'down')
+  return results.has(name) ? results.get(name)?.cause?.name : offline?.name
 }
 
 /** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
@@ -69,7 +95,7 @@ function safeCommands({destination, holds = [], service}: Finding): string[] {
   const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
   const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
   const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, true)])
-  const others = [...backups, 'deploy', 'estimate', 'status', 'validate --online']
+  const others = [...backups, 'add copy', 'deploy', 'estimate', 'status', 'validate --online']
   return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }
 
@@ -79,14 +105,17 @@ function eventOf({kind, severity}: Finding): ProblemEvent {
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'
 }
 
-function severityOf({destination, kind, severity}: Finding): Severity {
+function severityOf({audit, destination, kind, severity}: Finding): Severity {
+  // A guest without a job is a gap in the setup, and no reason to wake anybody.
+  if (audit?.code === 'no-job') return 'warning'
   // An overdue copy is only a warning, because the primary destination still has a recent backup.
   if (kind === 'backup-too-old' && destination !== undefined) return 'warning'
   return severity === 'problem' || isDataLoss({kind}) ? 'critical' : 'warning'
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
-export function nameOf({destination, service}: Finding): string {
+export function nameOf({audit, destination, service}: Finding): string {
+  if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
   return [service, destination].filter(Boolean).join('@') || PRIMARY
 }
 

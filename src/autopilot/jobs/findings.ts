@@ -6,8 +6,10 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import type {Autopilot} from '../autopilot.js'
 import {
+  adviceFor,
   ALL_SERVICES,
   canAcknowledge,
+  explainsAge,
   holdExpiry,
   isReminderDue,
   reconcile,
@@ -35,7 +37,8 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
     for (const finding of resolved) {
       catalog.forgetFinding(finding)
       const isAwaited = finding.severity === 'problem' && finding.acknowledgedAt === undefined
-      if (isAwaited)
+      const isJob = finding.audit?.job !== undefined
+      if (isAwaited || isJob)
         outbox.queue({
           event: 'service_recovered',
           name: nameOf(finding),
@@ -121,7 +124,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
         hint:
           finding.kind === 'backup-too-old'
             ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
-            : finding.nextStep,
+            : adviceFor(finding).join('\n  '),
       })
 }
 
@@ -210,6 +213,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   // a backup.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
+  if (destination.isPrimary && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
   if (!destination.isPrimary) {
     // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest

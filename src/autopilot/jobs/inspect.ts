@@ -22,6 +22,7 @@ export const CONTENT_FINDINGS = FINDING_KINDS.filter(
     ![
       ...REPLICA_FINDINGS,
       'access-missing',
+      'audit',
       'data-uncovered',
       'low-space',
       'not-immutable',

@@ -4,13 +4,10 @@ import {Outbox} from '../channels/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
-import type {Guest} from '../../domain/guest.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
-import {isInCluster} from '../settings/target.js'
 import {ALL_NODES, monitored} from '../settings/monitored.js'
-import {guestSelector} from '../settings/settings.js'
 
 const TIMEOUT_MS = 8000
 const NOT_CHECKED = 'not checked'
@@ -29,8 +26,10 @@ const FULL_STEPS = 12
  * The `homelab doctor` checks that may send one request per guest. Because of that cost, their unresolved problems are
  * rechecked less often.
  */
-const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'jobs', 'snapshots'])
+const COSTLY: ReadonlySet<CheckName> = new Set(['disks', 'snapshots'])
 const COSTLY_STEPS = 4
+/** `auditIfDue` covers backups and their jobs. */
+const CHECKS = CHECK_NAMES.filter((check) => check !== 'backups' && check !== 'jobs')
 
 /** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
 export class DoctorMonitor {
@@ -58,7 +57,7 @@ export class DoctorMonitor {
 
     const open = new Set(state.messages.open('finding').map(({key}) => key.split(' ')[1]))
     const isDue = (check: CheckName): boolean => check !== 'smart' && (!COSTLY.has(check) || steps % COSTLY_STEPS === 0)
-    const due = CHECK_NAMES.filter((check) => open.has(check) && isDue(check))
+    const due = CHECKS.filter((check) => open.has(check) && isDue(check))
     // Always include the connection and storage checks. Without them, other checks would misreport an unreachable node
     // or storage.
     const causes: CheckName[] = due.some(needsStorages) ? [CONNECTION, 'storages'] : [CONNECTION]
@@ -66,7 +65,7 @@ export class DoctorMonitor {
   }
 
   /** Runs the `homelab doctor` checks, and queues alerts for new and resolved problems. */
-  async run(checks: readonly CheckName[] = CHECK_NAMES): Promise<void> {
+  async run(checks: readonly CheckName[] = CHECKS): Promise<void> {
     const {installation, state, timing} = this.autopilot
     // Skip the `homelab doctor` checks while the nodes are being upgraded, because mixed versions and maintenance mode
     // are expected then.
@@ -74,12 +73,10 @@ export class DoctorMonitor {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return
     const [login, ssh] = [await installation.login(), await installation.ssh()]
-    const auditIgnore = await installation.auditIgnore?.()
-    const settings = {timeoutMs: TIMEOUT_MS, login, isCovered: (guest: Guest) => this.isCovered(guest)}
-    const doctor = new DoctorService(pve.value, {...settings, ...defined({auditIgnore, ssh})})
+    const doctor = new DoctorService(pve.value, {timeoutMs: TIMEOUT_MS, login, ...defined({ssh})})
     const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
-    const selected = CHECK_NAMES.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
-    const found = (await doctor.examine(selected)).filter((finding) => !isBackupRisk(finding))
+    const selected = CHECKS.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
+    const found = await doctor.examine(selected)
     // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
@@ -87,7 +84,7 @@ export class DoctorMonitor {
     // would cause constant retries that keep the other disks from sleeping.
     const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
-    const unchecked = new Set([...failed, ...CHECK_NAMES.filter((name) => !selected.includes(name))])
+    const unchecked = new Set([...failed, ...CHECKS.filter((name) => !selected.includes(name))])
     state.transaction(() => this.report(found, unchecked))
   }
 
@@ -107,26 +104,15 @@ export class DoctorMonitor {
 
     for (const [id, name] of open) {
       const [check = ''] = id.split(' ')
-      if (!current.has(id) && !unchecked.has(check) && !isHidden(check, found))
+      if (!CHECKS.some((known) => known === check)) outbox.dismiss({id, topic: 'finding'})
+      else if (!current.has(id) && !unchecked.has(check) && !isHidden(check, found))
         outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
     }
-  }
-
-  /**
-   * True for a guest that the autopilot backs up. `doctor` can skip such a guest, because the autopilot has its own
-   * alert for missing backups.
-   */
-  private isCovered(guest: Guest): boolean {
-    return this.autopilot.settings.services.some((service) => {
-      if (!service.backup || !isInCluster(service)) return false
-      const [type, selector] = guestSelector(service)
-      return type === guest.type && (selector === `vmid=${guest.vmid}` || selector === guest.name)
-    })
   }
 }
 
 /** The `homelab doctor` checks that fail as a side effect whenever a node is offline. */
-const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'quorum', 'replications'])
+const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'quorum', 'replications'])
 
 /**
  * Returns the alert for a problem that `homelab doctor` found. If the fix is a single `homelab` command, the alert
@@ -134,19 +120,17 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', '
  * @param offlineNode the name of a node that is offline, if there is one
  */
 export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
-  const {check, code, evidence, fix = '', message, severity, subject} = finding
+  const {check, evidence, fix = '', message, severity, subject} = finding
   // Alerts must never suggest a command that an attacker could have injected. A single `homelab` command from `doctor`
   // is safe, because the names in it are shell-quoted.
   const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
-  // Of the backup audit's problems, only a failed run is urgent.
-  const errorSeverity = code === undefined || code === 'backup-failed' ? 'critical' : 'warning'
   return {
     event: 'cluster_problem',
     id,
-    severity: severity === 'error' ? errorSeverity : severity,
+    severity: severity === 'error' ? 'critical' : severity,
     name: `${subject}: ${message}`,
     body: evidence === undefined ? message : `${message} (${evidence})`,
     nextStep: step,
@@ -154,12 +138,7 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
   }
 }
 
-/** True for the warnings of the backup audit, except failed runs. Most describe a lasting setup, and get no alert. */
-function isBackupRisk({code, severity}: Finding): boolean {
-  return code !== undefined && severity === 'warning' && code !== 'backup-failed' && code !== 'run-failed'
-}
-
-const needsStorages = (check: string): boolean => ['backups', 'disks', 'jobs'].includes(check)
+const needsStorages = (check: string): boolean => check === 'disks'
 
 /**
  * True if a `doctor` check was incomplete because a node or storage is unreachable. Problems that the check found
@@ -186,7 +165,7 @@ function isMonitored({check, message}: Finding): boolean {
  * The `homelab doctor` checks that report one problem for all affected guests or nodes together. The problem keeps its
  * ID when the list of affected guests or nodes changes.
  */
-const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'jobs', 'updates'])
+const AGGREGATED: ReadonlySet<string> = new Set(['updates'])
 
 /**
  * The `homelab doctor` checks for which a changed message is not a new problem. For example, a node's "certificate

@@ -3,11 +3,13 @@ import {Args} from '@oclif/core'
 import type {Survivor} from '../../autopilot/catalog/survival.js'
 import {
   backupText,
+  clusterFindingLines,
   notTestableLines,
   openFindingLines,
   problemText,
   statusReminders,
 } from '../../autopilot/cli/findings.js'
+import {auditIfDue} from '../../autopilot/jobs/audit.js'
 import {reviewRestoreAccess} from '../../autopilot/jobs/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
@@ -60,6 +62,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const primaries = stored.map((service) => primaryTarget(settings, service))
     await refreshTargets(autopilot, [...primaries, ...copies, ...bundleTargets(settings)], INTERACTIVE_BYTES)
     await reviewRestoreAccess(autopilot)
+    if (flags.lost === undefined) await auditIfDue(autopilot)
     this.progress.stop()
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
     // reports that.
@@ -113,8 +116,9 @@ export default class AutopilotStatus extends AutopilotCommand {
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
-    const findings = this.format === 'table' ? [...openFindingLines(rows, problems), ...notTestableLines(rows)] : []
-    if (findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
+    const others = isOne ? [] : clusterFindingLines(autopilot)
+    const findings = [...openFindingLines(rows, problems), ...others, ...notTestableLines(rows)]
+    if (this.format === 'table' && findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
     return shown
   }
 

@@ -110,8 +110,10 @@ function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
 }
 
 function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault | undefined {
-  const unusable = (cause: string, fix: Fault['fix']) =>
-    problem('job-storage-unusable', `job ${job.id} writes to storage ${job.storage}, which ${cause}`, {fix})
+  const unusable = (cause: string, fix: Fault['fix']): Fault => ({
+    ...problem('job-storage-unusable', `job ${job.id} writes to storage ${job.storage}, which ${cause}`, {fix}),
+    job: job.id,
+  })
   const storage = storageNamed(facts, job.storage)
   if (storage === undefined) {
     if (!facts.seesAllStorages) return warning('not-checked', `storage ${job.storage} is not visible to this login`)

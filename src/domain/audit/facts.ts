@@ -73,6 +73,8 @@ export interface GuestFacts {
   readonly foreign: readonly Backup[]
   /** Keys of passed-through storage controllers. */
   readonly controllers: readonly string[]
+  /** The storage to which the autopilot backs up the guest. Only the autopilot knows it. */
+  readonly ownStorage?: string
 }
 
 export interface AuditFacts extends ClusterFacts {

@@ -21,6 +21,8 @@ export interface Fault {
   readonly advice?: string | undefined
   readonly fix?: Fix | undefined
   readonly guest?: Guest
+  /** The ID of the job, if the fault is that its runs fail or do not happen. */
+  readonly job?: string
 }
 
 /** One cause, with all the guests that it affects. */

@@ -49,12 +49,9 @@ export interface AuditReport {
   readonly skipped: readonly SkippedCheck[]
 }
 
-/** Judges the backups of the audited guests. */
-export function auditReport(
-  facts: AuditFacts,
-  {ignore = [], isSelection, maxAgeMs, tests = []}: AuditOptions = {},
-): AuditReport {
-  const faults: Fault[] = [
+/** Applies the rules to each audited guest and each job. The result includes ignored faults. */
+export function auditFaults(facts: AuditFacts, {isSelection, maxAgeMs, tests = []}: AuditOptions = {}): Fault[] {
+  return [
     ...facts.audited.flatMap((subject) =>
       [...faultsOf(subject, facts, maxAgeMs), ...testFaults(subject, facts, tests)].map((fault) => ({
         ...fault,
@@ -63,6 +60,12 @@ export function auditReport(
     ),
     ...(isSelection ? [] : jobFaults(facts)),
   ]
+}
+
+/** Judges the backups of the audited guests. */
+export function auditReport(facts: AuditFacts, options: AuditOptions = {}): AuditReport {
+  const {ignore = [], tests = []} = options
+  const faults = auditFaults(facts, options)
   const isSilenced = ({code, guest}: Fault) => isIgnored(ignore, code, guest)
   const findings = findingsOf(
     faults.filter((fault) => !isSilenced(fault)),
@@ -79,7 +82,7 @@ export function auditReport(
 function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | undefined): Fault[] {
   const {failure, guest} = subject
   const tooOld = maxAgeMs === undefined ? [] : ageFaults(subject, facts, maxAgeMs)
-  const exemption = exemptionOf(guest, facts)
+  const exemption = subject.ownStorage === undefined ? exemptionOf(guest, facts) : undefined
   if (exemption !== undefined) return [...tooOld, ...(exemption === 'excluded' ? exclusionFaults(subject, facts) : [])]
   if (facts.nodes.get(guest.node)?.isOnline !== true)
     return [...tooOld, warning('node-offline', `node ${guest.node} is offline or does not answer`)]

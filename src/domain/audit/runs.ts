@@ -10,7 +10,7 @@ import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 
 /** A run counts as missed if it has not started this long after its time. */
-const GRACE_MS = 15 * 60_000
+export const GRACE_MS = 15 * 60_000
 /** A run counts as stuck after this time, unless the node's runs usually take a third of it or more. */
 const STUCK_MS = 8 * 3_600_000
 
@@ -35,7 +35,8 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const faults = jobs.flatMap((job) => {
     const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
     const newest = backups.find(({storage}) => storage === job.storage)
-    return faultsOfJob({job, subject, history, run, backupMs: newest === undefined ? 0 : timeOf(newest)}, facts)
+    const found = faultsOfJob({job, subject, history, run, backupMs: newest === undefined ? 0 : timeOf(newest)}, facts)
+    return found.map((fault) => (fault.code === 'not-frozen' ? fault : {...fault, job: job.id}))
   })
   if (!hasStaleLock(guest, history) || faults.some(({code}) => code === 'backup-failed')) return faults
   return [...faults, warning('guest-locked', `locked (${guest.lock}), so the next backup will fail`, unlock(guest))]

@@ -12,9 +12,10 @@ import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from '
 const SIZE_TOLERANCE = 0.0005
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
 
-/** The storages of the guest's jobs and of its newest backup. Leftovers on other storages are not judged. */
-export function storagesInUse({backups, guest}: GuestFacts, facts: AuditFacts): string[] {
-  return [...new Set([...workingJobs(guest, facts), ...backups.slice(0, 1)].map(({storage}) => storage))]
+/** The storages of the guest's scheduled backups and of its newest backup. Leftovers on other storages are not judged. */
+export function storagesInUse({backups, guest, ownStorage}: GuestFacts, facts: AuditFacts): string[] {
+  const own = facts.storages.filter(({storage}) => storage === ownStorage)
+  return [...new Set([...workingJobs(guest, facts), ...own, ...backups.slice(0, 1)].map(({storage}) => storage))]
 }
 
 /** True if the backup is encrypted, and its storage has a different key or none. */

@@ -38,8 +38,6 @@ export interface DoctorSettings {
   readonly ssh?: SshSettings
   readonly auditIgnore?: readonly IgnoreRule[]
   readonly backupTests?: readonly RecordedTest[]
-  /** True for guests whose backups are monitored elsewhere. */
-  isCovered?(guest: Guest): boolean
 }
 
 /** The data that the checks need. Each fact is read once, when a check first needs it. */
@@ -86,7 +84,7 @@ export class Facts {
     )
   }
 
-  /** The backup audit, without covered guests and guests on nodes that do not respond. */
+  /** The backup audit, without the guests on nodes that do not respond. */
   audit(): ResultAsync<AuditReport, Failure> {
     const {pve, settings} = this
     return this.once('audit', () =>
@@ -95,7 +93,7 @@ export class Facts {
           ignore: settings.auditIgnore ?? [],
           tests: settings.backupTests ?? [],
           timeoutMs: settings.timeoutMs,
-          skip: (guest) => !nodes.has(guest.node) || settings.isCovered?.(guest) === true,
+          skip: (guest) => !nodes.has(guest.node),
         }),
       ),
     )

@@ -103,11 +103,6 @@ describe('doctor findings while the autopilot runs', () => {
   }
   const post = (path: string, ...data: readonly string[]): Promise<void> =>
     run('proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair]))
-  /** Leaves only warnings of the audit, such as `same-node`. */
-  const scheduleBackups = async (): Promise<void> => {
-    await run('proxmox', 'job', 'create', '--all', '--storage', 'local', '--schedule', 'yearly')
-    await run('proxmox', 'backup', 'run', '--all', '--storage', 'local')
-  }
   const fault = (spec: FaultSpec) => cluster.simulator.faults.add(spec)
   /** Mutes the node, because the alert about a dead node would otherwise stand in for the findings that it causes. */
   const switchOffPve3 = () => {
@@ -118,15 +113,9 @@ describe('doctor findings while the autopilot runs', () => {
   const answer = (path: string, data: unknown) =>
     fault({kind: 'answer', path, data: JSON.stringify(data), times: 'always'})
 
-  it('a doctor finding is reported once and when it is resolved, except for guests that the autopilot backs up', async () => {
-    const guests = 'git, scratch, dns, proxy, ci, playground'
-    expect(await news()).to.deep.equal([
-      `cluster_problem ${guests}: not in any backup job`,
-      'cluster_problem pve1, pve2, pve3: package repository needs a subscription',
-    ])
+  it('a doctor finding is reported once, and backups are left to the audit', async () => {
+    expect(await news()).to.deep.equal(['cluster_problem pve1, pve2, pve3: package repository needs a subscription'])
     expect(await news()).to.deep.equal([])
-    await scheduleBackups()
-    expect(await news()).to.deep.equal([`service_recovered ${guests}: not in any backup job`])
   })
 
   it('a doctor finding is not resolved while its node is unreachable', async () => {
@@ -170,6 +159,7 @@ describe('doctor findings while the autopilot runs', () => {
   })
 
   it('repeats only the checks with open findings between full examinations, and costly ones less often', async () => {
+    await run('proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0')
     const locked = 'git: locked (backup), but no task is running'
     await fault({kind: 'lock', vmid: 101})
     expect(await news()).to.include(`cluster_problem ${locked}`)
@@ -179,9 +169,9 @@ describe('doctor findings while the autopilot runs', () => {
     expect(await news(RECHECK_SECONDS)).to.deep.equal([`service_recovered ${locked}`])
     expect(['/config', '/content', '/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0, 0, 0])
 
-    await scheduleBackups()
+    await run('proxmox', 'vm', 'delete', 'scratch')
     expect(await news(RECHECK_SECONDS)).to.deep.equal([])
-    expect((await news(2 * RECHECK_SECONDS)).join()).to.match(/^service_recovered .*: not in any backup job$/)
+    expect(await news(2 * RECHECK_SECONDS)).to.deep.equal(['service_recovered scratch: unused disk unused0'])
     expect(['/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0])
   })
 
@@ -211,10 +201,6 @@ describe('doctor findings while the autopilot runs', () => {
       queueCommand(cluster.simulator.world, 'enable-node-maintenance pve2')
     },
     'cluster_problem git: locked (backup), but no task is running': () => fault({kind: 'lock', vmid: 101}),
-    async 'cluster_problem git: the last run of job nightly failed'() {
-      await run('proxmox', 'job', 'create', '--id', 'nightly', 'git', '--storage', 'nas', '--schedule', '*:*')
-      await fault({kind: 'task-fail', type: 'vzdump', times: 'always'})
-    },
     async 'cluster_problem mail: replication to pve3 fails'() {
       await post('/nodes/pve1/qemu', 'vmid=300', 'name=mail', 'scsi0=tank:1')
       await post('/cluster/replication', 'id=300-0', 'type=local', 'target=pve3')
@@ -251,8 +237,6 @@ describe('doctor findings while the autopilot runs', () => {
       await run('proxmox', 'snapshot', 'create', 'git', 'before-upgrade')
       await cluster.simulator.advance(31 * DAY_SECONDS)
     },
-    'cluster_problem git: job off is disabled': () =>
-      run('proxmox', 'job', 'create', 'git', '--id', 'off', '--storage', 'nas', '--schedule', '02:00', '--disable'),
     async 'cluster_problem pve2: clock is 10d ahead of pve1'() {
       const time = Math.floor(clock.now() / 1000) + 10 * DAY_SECONDS + 1.5 * HOUR_SECONDS
       await answer('/nodes/pve2/time', {time, localtime: time, timezone: 'UTC'})

@@ -22,7 +22,7 @@ const RECONNECT_MS = 15_000
 /** How often the daemon scans the destinations to confirm that the backups still exist. */
 const SCAN_MS = 15 * 60_000
 /** How often the daemon asks whether a Proxmox backup job has ended. */
-const AUDIT_MS = 5 * 60_000
+const AUDIT_MS = 3 * 60_000
 /** How often the daemon checks for new backups that need to be copied. */
 const COPY_MS = 60_000
 const MIN_BATCH_GAP_MS = 500

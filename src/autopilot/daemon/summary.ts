@@ -80,7 +80,7 @@ function restoreTests(tested: readonly ServiceStatus[]): string {
  * Returns one line for each unresolved problem. Outages and the problems that `homelab doctor` found come first,
  * because they often cause the others.
  */
-function openProblems({state}: Autopilot, services: readonly ServiceStatus[]): string[] {
+function openProblems({catalog, state}: Autopilot, services: readonly ServiceStatus[]): string[] {
   const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
   // Skip the outages of services here, because each service's status already reports them.
   const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
@@ -88,9 +88,12 @@ function openProblems({state}: Autopilot, services: readonly ServiceStatus[]): s
     ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
   )
   const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
+  // A finding of the audit names its guests, so it is listed once.
+  const audited = catalog.openFindings().flatMap(({kind, message}) => (kind === 'audit' ? message : []))
   const ofServices = services.flatMap(({backup, findings = [], name, problem, state: condition}) => {
+    const messages = findings.map(({message}) => message)
     const own = condition === 'ok' ? [] : [problem ?? (backup === 'stale' ? 'no recent backup' : 'no backup')]
-    return [...own, ...findings.map(({message}) => message)].map((text) => `${name}: ${firstLine(text)}`)
+    return [...own, ...messages].filter((text) => !audited.includes(text)).map((text) => `${name}: ${firstLine(text)}`)
   })
-  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...ofServices])]
+  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...audited.map(firstLine), ...ofServices])]
 }

@@ -31,9 +31,9 @@ export function recordAudit(
   const facts = {...collected, audited: collected.audited.map((subject) => withOwnStorage(autopilot, subject))}
   const all = auditFaults(facts)
   const unchecked = uncheckedGuests(facts, all)
-  const undecided = undecidedJobs(facts)
-  const isCertain = ({code, guest, job}: Fault): boolean =>
-    job === undefined ? !unchecked.has(guest?.vmid) : code === 'run-stuck' || !undecided.has(job)
+  const undecided = undecidedJobs(facts, all)
+  const isCertain = ({guest, job}: Fault): boolean =>
+    job === undefined ? !unchecked.has(guest?.vmid) : !undecided.has(job)
   const found = all.filter((fault) => isCertain(fault) && isReported(autopilot, fault, facts))
 
   const recorded = catalog.findings(ALL_SERVICES)
@@ -76,9 +76,10 @@ function uncheckedGuests(facts: AuditFacts, faults: readonly Fault[]): Set<numbe
 }
 
 /** The jobs whose last run is still in progress on some node. Waiting for it lets one alert name all guests. */
-function undecidedJobs({nodes}: AuditFacts): Set<string | undefined> {
+function undecidedJobs({nodes}: AuditFacts, faults: readonly Fault[]): Set<string | undefined> {
   const runs = [...nodes.values()].flatMap(({history}) => [...(history?.runs ?? [])])
-  return new Set(runs.flatMap(([job, [last]]) => (last?.state === 'running' ? job : [])))
+  const stuck = new Set(faults.filter(({code}) => code === 'run-stuck').map(({job}) => job))
+  return new Set(runs.flatMap(([job, [last]]) => (last?.state === 'running' && !stuck.has(job) ? job : [])))
 }
 
 function recordedFaults({audit}: Finding, {guests}: AuditFacts): Fault[] {

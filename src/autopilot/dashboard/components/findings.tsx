@@ -91,7 +91,7 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
   const isRestored = restoredTo === '/'
   const advice = restoredTo === undefined ? nextSteps : [restoredText(restoredTo), ...nextSteps.slice(1)]
   // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
-  const steps = canAct() ? advice.slice(0, 1) : advice
+  const steps = canAct() && canAcknowledge(finding) ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name
   return (
     <li id={`finding-${id}`} class={tone}>

@@ -15,7 +15,7 @@ import {healthRows, type HealthRow} from '../../monitoring/health-rows.js'
 import {isOfService, monitored} from '../../settings/monitored.js'
 import {knownBackups} from '../../jobs/backups.js'
 import {primaryTarget, targetsOf} from '../../settings/target.js'
-import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
+import {clusterFindings, failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
 import type {ServiceStep} from '../../state/state.js'
 import type {Autopilot} from '../../autopilot.js'
 
@@ -158,7 +158,15 @@ export class Facts {
       const {at = 0, text} = turns.at(-1) ?? {}
       return {name, state: 'warning', since: new Date(at).toISOString(), ...defined({problem: text})}
     })
-    return [...problems, ...healthRows(others, this.uptime())]
+    const audited = clusterFindings(this.autopilot, this.autopilot.timing.now()).map(
+      ({code, message, openedAt}): HealthRow => ({
+        name: `backup audit: ${code}`,
+        state: 'warning',
+        since: openedAt,
+        problem: message,
+      }),
+    )
+    return [...problems, ...audited, ...healthRows(others, this.uptime())]
   }
 
   /** Returns the status, backups, runs and health history of a service. Fails with `not-found` if there is no such service. */

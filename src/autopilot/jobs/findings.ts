@@ -205,15 +205,15 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: boolean): FindingDraft[] {
   const {catalog, settings, state, timing} = autopilot
   const {destination, name, service} = target
-  // The audit alerts about a job that failed or did not run, and knows the reason.
-  if (catalog.owningJob(target) !== undefined) return []
+  // The audit knows why a job failed or did not run. The age still counts where the audit finds no reason.
+  if (destination.isPrimary && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
+  if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
   // Swapping in an empty backup disk must not resolve an "overdue backup" alert. Keep the alert open until the disk has
   // a backup.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
-  if (destination.isPrimary && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
   if (!destination.isPrimary) {
     // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest

@@ -1,0 +1,220 @@
+import {expect} from 'chai'
+import {ok} from 'neverthrow'
+import {clusterFindings, serviceStatus} from '../../../src/autopilot/catalog/status.js'
+import {Outbox} from '../../../src/autopilot/channels/outbox.js'
+import {Daemon} from '../../../src/autopilot/daemon/daemon.js'
+import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
+import {auditIfDue} from '../../../src/autopilot/jobs/audit.js'
+import {refreshTargets} from '../../../src/autopilot/jobs/scrub.js'
+import {DoctorMonitor} from '../../../src/autopilot/monitoring/doctor-monitor.js'
+import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
+import {EVENT_GROUPS, type Message} from '../../../src/autopilot/settings/notification.js'
+import type {Channel} from '../../../src/autopilot/settings/settings.js'
+import {primaryTargets} from '../../../src/autopilot/settings/target.js'
+import {HealthRecords} from '../../../src/autopilot/state/health-records.js'
+import type {IgnoreRule} from '../../../src/domain/audit/ignore.js'
+import {nextDue} from '../../../src/domain/job/last-run.js'
+import {NodeRepository} from '../../../src/repositories/node/nodes.js'
+import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {HeldClock} from '../../helpers/held-clock.js'
+import {memoryDatabase} from '../../helpers/memory-database.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+
+const HOUR = 3600
+/** Only the audit's loop in the daemon sleeps this long. */
+const AUDIT_PAUSE_MS = [120_000, 180_000] as const
+const {signal} = new AbortController()
+const guest = (name: string, type: string, vmid: number) => ({name, type, vmid, backup: true, paths: [], exclude: []})
+const IN_JOB = [guest('first', 'vm', 100), guest('second', 'vm', 101), guest('third', 'vm', 102)]
+
+describe('the backup audit in the autopilot', () => {
+  let cluster: TestCluster
+  let autopilot: StubAutopilot
+  let messages: Message[]
+  let ignore: IgnoreRule[]
+  let timeZone: string
+
+  beforeEach(async () => {
+    cluster = await startCluster({fixture: 'demo-backups'})
+    messages = []
+    ignore = [{code: 'no-job'}, {code: 'disk-excluded'}]
+  })
+  afterEach(() => cluster.stop())
+
+  const now = (): number => Math.floor(cluster.simulator.world.clock.nowMs())
+  const titles = (sent: readonly Message[]): string[] => sent.map(({title}) => title)
+  const states = (): string[] => serviceStatus(autopilot, now()).map(({state}) => state)
+  const codes = (): unknown[] => autopilot.catalog.openFindings().map(({audit, kind}) => audit?.code ?? kind)
+
+  async function start(services: readonly object[] = IN_JOB): Promise<Message[]> {
+    const sleep = async (ms: number) => void (await cluster.simulator.advance(ms / 1000))
+    const timing = {now, sleep, random: Math.random}
+    const channel: Channel = {
+      name: 'phone',
+      type: 'command',
+      on: new Set(EVENT_GROUPS['failure']),
+      check: async () => ok(),
+      send: async (message) => (messages.push(message), ok()),
+    }
+    const pve = pveFor(cluster, timing)
+    const database = await memoryDatabase()
+    timeZone = (await pve.repository(NodeRepository).timeZone('pve1'))._unsafeUnwrap()
+    autopilot = new StubAutopilot({
+      settings: {
+        ...DEFAULTS,
+        channels: [channel],
+        services,
+        backup: {...DEFAULTS.backup, storage: 'nas'},
+        monitoring: {...DEFAULTS.monitoring, cluster: true, services: [], uplink: []},
+      },
+      timing,
+      database,
+      health: new HealthRecords(database),
+      drivers: BuiltInDrivers,
+      connect: async () => ok(pve),
+      auditIgnore: async () => ignore,
+    })
+    return night()
+  }
+
+  /** Lets time pass, does the daemon's periodic work, and returns the alerts. */
+  async function watch(seconds = 300): Promise<Message[]> {
+    await cluster.simulator.advance(seconds)
+    await refreshTargets(autopilot.fresh(), primaryTargets(autopilot.settings))
+    await auditIfDue(autopilot)
+    await autopilot.part(Outbox).deliver()
+    return messages.splice(0)
+  }
+
+  /** Lets the job's next run start and end. */
+  async function runJob(): Promise<void> {
+    await cluster.simulator.advance((nextDue({schedule: '02:00'}, now(), timeZone)! - now()) / 1000 + 1)
+    // Timers fire in order: the scheduler's next round comes before the first, and the tasks end before the second.
+    const {clock} = cluster.simulator.world
+    await new Promise<void>((resolve) => clock.every(60, resolve))
+    await new Promise<void>((resolve) => clock.after(HOUR, resolve))
+    await cluster.simulator.advance(HOUR)
+  }
+
+  async function night(): Promise<Message[]> {
+    await runJob()
+    return watch()
+  }
+
+  it('sends nothing for a working job, and needs two requests between its runs', async () => {
+    expect([...(await start()), ...(await night())]).to.deep.equal([])
+    expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
+    await cluster.simulator.advance(3 * HOUR)
+    cluster.requests.length = 0
+    await auditIfDue(autopilot)
+    expect(cluster.requests.map(({path}) => path)).to.have.members(['/cluster/backup', '/cluster/tasks'])
+  })
+
+  it('sends one alert for a job that fails for three nights, and one when it works again', async () => {
+    await start()
+    await autopilot.part(DoctorMonitor).run()
+    await watch()
+    const {id} = await cluster.simulator.faults.add({kind: 'storage-full', storage: 'nas'})
+    const alerts = await night()
+    expect(titles(alerts)).to.deep.equal(['job nightly: backup failed'])
+    expect(alerts[0]?.text).to.match(/db.*no space left on device/)
+    await autopilot.part(DoctorMonitor).run()
+    expect([...(await night()), ...(await night())]).to.deep.equal([])
+    await cluster.simulator.faults.clear(id)
+    expect(titles(await night())).to.deep.equal(['job nightly: recovered'])
+    expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
+  })
+
+  it('audits in the daemon', async () => {
+    await start([])
+    await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', times: 'always'})
+    await runJob()
+    const [clock, stop] = [new HeldClock(now), new AbortController()]
+    const running = new Daemon(new StubAutopilot({...autopilot.installation, timing: clock}), () => {}).run(stop.signal)
+    await clock.asleep(...AUDIT_PAUSE_MS)
+    stop.abort()
+    await running
+    expect(codes()).to.deep.equal(['backup-failed'])
+  })
+
+  it('waits for the end of a run on all nodes', async () => {
+    await start()
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+    await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump', node: 'pve3'})
+    expect(await night()).to.deep.equal([])
+    expect(titles(await watch(8 * HOUR))).to.deep.equal(['job nightly: backup failed'])
+  })
+
+  it('marks only the failed guest, with a read-only token', async () => {
+    const acl = cluster.simulator.world.store.of('acl')
+    for (const [key] of [...acl.entries()]) acl.update(key, {roleid: 'PVEAuditor'})
+    await start()
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+    expect(titles(await night())).to.deep.equal(['job nightly: backup failed'])
+    expect(states()).to.deep.equal(['ok', 'problem', 'ok'])
+  })
+
+  it('neither opens nor resolves a finding because requests fail', async () => {
+    ignore = [{code: 'no-job'}]
+    await start()
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+    await night()
+    const before = codes()
+    const paths = ['/cluster/backup', '/storage', '/nodes/*/tasks', '/nodes/*/tasks/*/log', '/nodes/*/qemu/*/config']
+    for (const path of [...paths, '/nodes/*/storage/*/content', '/nodes/*/vzdump/extractconfig']) {
+      const {id} = await cluster.simulator.faults.add({kind: 'fail', path, times: 'always'})
+      expect(await watch(HOUR + 60), path).to.deep.equal([])
+      await cluster.simulator.faults.clear(id)
+      expect(await watch(HOUR + 60), path).to.deep.equal([])
+      expect(codes(), path).to.deep.equal(before)
+    }
+  })
+
+  it('reports an overdue backup if the audit cannot find the reason', async () => {
+    await start()
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+    await cluster.simulator.faults.add({kind: 'fail', path: '/nodes/*/tasks', status: 403, times: 'always'})
+    expect(titles([...(await night()), ...(await night()), ...(await night())])).to.deep.equal([
+      'second: no recent backup',
+    ])
+  })
+
+  it('sends one alert for a missed run', async () => {
+    await start()
+    const {id} = await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+    expect(await night()).to.deep.equal([])
+    await cluster.simulator.faults.clear(id)
+    expect(titles(await watch(2 * HOUR))).to.deep.equal(['job nightly: did not run'])
+    expect(titles(await night())).to.deep.equal(['job nightly: recovered'])
+  })
+
+  it('adds no alert to the outage of a storage', async () => {
+    await start()
+    await cluster.simulator.faults.add({kind: 'storage-offline', storage: 'nas'})
+    await cluster.simulator.advance(300)
+    await autopilot.part(Monitor).check([], signal)
+    expect(titles([...(await watch()), ...(await night())]).join('\n'))
+      .to.contain('storage nas')
+      .and.not.contain('job')
+    expect(codes()).to.deep.equal(['backup-failed'])
+  })
+
+  it('warns once about its own backups on the same node, until that is ignored', async () => {
+    ignore = [{code: 'disk-excluded'}]
+    const alerts = await start([{...guest('own', 'lxc', 201), storage: 'local'}])
+    expect(titles(alerts)).to.deep.equal(['backup audit: backups would be lost with the node'])
+    expect(serviceStatus(autopilot, now())[0]?.findings?.[0]).to.include({code: 'same-node', severity: 'notice'})
+    expect(await watch(13 * HOUR)).to.deep.equal([])
+    ignore.push({code: 'same-node', guest: '201'})
+    expect(await watch()).to.deep.equal([])
+    expect(codes()).to.deep.equal([])
+  })
+
+  it('reports a guest that nothing backs up, and leaves the services ok', async () => {
+    ignore = [{code: 'disk-excluded'}]
+    expect(titles(await start())).to.deep.equal(['backup audit: guests are not backed up'])
+    expect(clusterFindings(autopilot, now()).map(({code}) => code)).to.deep.equal(['no-job'])
+    expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
+  })
+})

@@ -95,18 +95,20 @@ export async function filesToDeploy(
  * Returns the credential files for the autopilot's container: its login to the cluster, and the key that signs backups.
  */
 export function loginFiles(
-  {endpoints, ssh, trust}: ContextSettings,
+  {auditIgnore = [], endpoints, ssh, trust}: ContextSettings,
   token: string,
   secret: string | undefined,
   environment: AppEnvironment,
 ): readonly DeployedFile[] {
   const {identityFile: _, ...hosts} = ssh ?? {}
+  const ignore = auditIgnore.map(({code, guest}) => (guest === undefined ? code : `${code}:${guest}`))
   const context = {
     endpoints: [...endpoints],
     ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
     ...(trust.kind === 'ca' && {caFile: 'ca.pem'}),
     token: {id: token, secretFile: `secrets/${CONTEXT}`},
     ...(Object.keys(hosts).length > 0 && {ssh: hosts}),
+    ...(ignore.length > 0 && {audit: {ignore}}),
   }
   const key = path.join(secretsFolder(environment), 'backup-key')
   return [

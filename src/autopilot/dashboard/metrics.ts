@@ -1,5 +1,6 @@
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
+import {groupBy} from '../../domain/group-by.js'
 import {runHistory} from '../runs/history.js'
 import type {ClusterCache} from './data/cluster-cache.js'
 import type {Facts} from './data/facts.js'
@@ -45,6 +46,36 @@ export const GAUGES = [
   },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
+  {
+    name: 'audit_findings',
+    labelNames: ['code', 'severity'],
+    help: 'Number of open findings of the backup audit, by code and severity: problem or notice.',
+  },
+  {
+    name: 'restore_test_ok',
+    labelNames: ['service'],
+    help: '1 if the latest restore test passed, 0 if it failed. Absent if the service was not tested, or cannot be tested.',
+  },
+  {
+    name: 'restore_test_timestamp_seconds',
+    labelNames: ['service'],
+    help: 'Unix time of the latest restore test that passed or failed.',
+  },
+  {
+    name: 'restore_test_duration_seconds',
+    labelNames: ['service'],
+    help: 'Duration of the latest restore test, if it passed.',
+  },
+  {
+    name: 'node_up',
+    labelNames: ['node'],
+    help: '1 if the Proxmox node is online, otherwise 0. Absent while the cluster does not answer.',
+  },
+  {
+    name: 'cluster_quorate',
+    labelNames: [],
+    help: '1 if the cluster has quorum or is a single node, otherwise 0. Absent while the cluster does not answer.',
+  },
   {
     name: 'runs',
     labelNames: ['outcome'],
@@ -108,7 +139,13 @@ export class Metrics {
       labels: {service: row.name},
       problems: row.findings?.filter(({severity}) => severity === 'problem') ?? [],
     }))
-    const storages = ((await this.cluster.latest(MAX_WAIT_MS)).facts?.storages ?? []).map((storage) => ({
+    const {facts: cluster} = await this.cluster.latest(MAX_WAIT_MS)
+    const nodes = cluster?.nodes ?? []
+    const audited = this.autopilot.catalog
+      .openFindings()
+      .flatMap(({audit, severity}) => (audit ? {code: audit.code, severity} : []))
+    const auditGroups = groupBy(audited, ({code, severity}) => `${code} ${severity}`)
+    const storages = (cluster?.storages ?? []).map((storage) => ({
       ...storage,
       labels: {storage: storage.storage, node: storage.shared ? '' : storage.node},
     }))
@@ -142,6 +179,18 @@ export class Metrics {
         scaled(backupTime && Date.parse(backupTime), 1 / 1000),
       ]),
       backup_size_bytes: services.map(({labels, sizeBytes}) => [labels, sizeBytes]),
+      audit_findings: [...auditGroups.values()].map((group) => [group[0]!, group.length]),
+      restore_test_ok: services.map(({labels, restoreTest}) => [
+        labels,
+        restoreTest === 'ok' || restoreTest === 'failed' ? Number(restoreTest === 'ok') : undefined,
+      ]),
+      restore_test_timestamp_seconds: services.map(({labels, restoreTestedAt}) => [
+        labels,
+        scaled(restoreTestedAt && Date.parse(restoreTestedAt), 1 / 1000),
+      ]),
+      restore_test_duration_seconds: services.map(({labels, restoreSeconds}) => [labels, restoreSeconds]),
+      node_up: nodes.map(({node, status}) => [{node}, Number(status === 'online')]),
+      cluster_quorate: nodes.length === 0 ? [] : [[{}, Number(cluster?.quorate)]],
       runs: OUTCOMES.map((outcome) => [{outcome}, runs.filter((run) => run.outcome === outcome).length]),
       notifications_waiting: this.autopilot.settings.channels.map(({name}) => [
         {channel: name},

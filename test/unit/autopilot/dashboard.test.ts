@@ -511,6 +511,25 @@ describe('dashboard', () => {
       .and.match(/homelab_storage_full_in_seconds\{.*\} 475200/)
   })
 
+  it('exports metrics for restore tests, nodes and quorum', async () => {
+    for (const [service, outcome] of [
+      ['db', 'ok'],
+      ['git', 'failed'],
+    ] as const) {
+      state.addRun(`20260131-${service}`, 'restore-test', [service])
+      state.startStep(`20260131-${service}`, service)._unsafeUnwrap()
+      state.endStep(`20260131-${service}`, service, outcome, {seconds: 42})
+    }
+
+    expect(await read('/metrics'))
+      .to.contain('homelab_restore_test_ok{service="db"} 1')
+      .and.contain('homelab_restore_test_ok{service="git"} 0')
+      .and.contain('homelab_restore_test_duration_seconds{service="db"} 42')
+      .and.contain(`homelab_restore_test_timestamp_seconds{service="db"} ${NOW / 1000}`)
+      .and.match(/homelab_node_up\{node=".+"\} 1/)
+      .and.contain('homelab_cluster_quorate 1')
+  })
+
   it('shows states as they are: down also during a backup, and when the last backup has failed', async () => {
     observe(monitored('service', 'db'), {state: 'down', problem: 'db.lan is silent'})
     state.addRun('20260131-2', 'backup', ['db'])

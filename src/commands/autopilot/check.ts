@@ -1,7 +1,8 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {healthRows, resultsAbout} from '../../autopilot/monitoring/health-rows.js'
+import {haErrors} from '../../autopilot/monitoring/ha.js'
+import {healthRows, type HealthRow, resultsAbout} from '../../autopilot/monitoring/health-rows.js'
 import {Monitor, withDependencies} from '../../autopilot/monitoring/monitor.js'
 import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
@@ -13,7 +14,7 @@ const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unre
 export default class AutopilotCheck extends AutopilotCommand {
   static override summary = 'Run the health checks of services.'
   static override description = [
-    'A failed health check is retried before the service is marked as down. Exits with code 10 if a service is not healthy.',
+    'A failed health check is retried before the service is marked as down. Exits with code 10 if a service is not healthy. Without arguments, it also checks nodes, storages, quorum and HA resources.',
     'The autopilot sends an alert when a service goes down and another when the service recovers. Services that fail only because a dependency is down do not send their own alerts.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']
@@ -32,12 +33,15 @@ export default class AutopilotCheck extends AutopilotCommand {
     this.progress.start(`check ${chosen.length} services`)
     const withCluster = cluster && argv.length === 0
     const checked = await autopilot.part(Monitor).check(withDependencies(chosen, services), this.signal, {withCluster})
+    const isReachable = checked.some(({kind, state}) => kind === 'api' && state === 'up')
+    const ha = withCluster && isReachable ? await haErrors(autopilot) : []
     this.progress.stop()
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
     if (argv.length === 0) await this.warnAboutUnlistedGuests(autopilot)
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
-    const rows = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)
+    const results = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)
+    const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [...ha, ...results]
     if (rows.some(({state}) => BROKEN.has(state))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
       columns: [

@@ -55,6 +55,18 @@ describe('an autopilot config file with guests: all', () => {
     return (result as {id: string}[]).map(({id}) => id)
   }
 
+  it('check reports a guest that HA has given up on', async () => {
+    await cluster.stop()
+    cluster = await startCluster({speed: 'stepped'})
+    await cluster.simulator.faults.add({kind: 'task-fail', type: 'qmstart', times: 'always'})
+    const added = await homelab('proxmox', 'api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:103')
+    expect(added.exitCode, added.stderr).to.equal(0)
+    await cluster.simulator.advance(3600)
+    const {exitCode, result} = await homelab('autopilot', 'check')
+    expect(result).to.deep.include({name: 'HA resource scratch', state: 'down', problem: 'HA has given up on it'})
+    expect(exitCode).to.equal(10)
+  })
+
   it('a template is not mistaken for a guest while its node is offline', async () => {
     const before = [...(await status()).keys()]
     await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})

@@ -99,7 +99,8 @@ function safeCommands({destination, holds = [], service}: Finding): string[] {
   return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }
 
-function eventOf({kind, severity}: Finding): ProblemEvent {
+function eventOf({audit, kind, severity}: Finding): ProblemEvent {
+  if (audit?.code === 'no-job') return 'backup_notice'
   if (kind === 'backup-too-old') return 'backup_stale'
   if (kind === 'prune-failed') return 'copies_kept'
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'

@@ -2,7 +2,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import {failure} from '../../domain/failure.js'
 import type {UncoveredData} from '../catalog/source.js'
 import {isDataLoss} from '../catalog/findings.js'
-import {backupVerdict, clusterFindings, type FindingStatus, type ServiceStatus} from '../catalog/status.js'
+import {backupVerdict, type FindingStatus, type ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
 import {spaceWarning, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
@@ -23,7 +23,7 @@ export function findingLines({id, message, nextSteps, severity}: FindingStatus, 
  * Formats the unresolved backup problems of these services. A problem that affects several services is listed once.
  * @param shown problem messages that were already printed, and are not repeated
  */
-export function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
+function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
   return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
     const concerned = all.filter(({finding}) => finding.id === id)
@@ -34,14 +34,23 @@ export function openFindingLines(services: readonly ServiceStatus[], shown: read
   })
 }
 
-/** Formats the audit's findings that concern no service. The warning about unlisted guests already covers `no-job`. */
-export function clusterFindingLines(autopilot: Autopilot): string[] {
-  const findings = clusterFindings(autopilot, autopilot.timing.now())
-  return findings.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
+/**
+ * Returns the lines below the table of `autopilot status`.
+ * @param shown problem messages that were already printed
+ * @param ofCluster the findings that concern no service
+ */
+export function statusNotes(
+  services: readonly ServiceStatus[],
+  shown: readonly string[],
+  ofCluster: readonly FindingStatus[],
+): string[] {
+  // The warning about unlisted guests already covers `no-job`.
+  const others = ofCluster.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
+  return [...openFindingLines(services, shown), ...others, ...notTestableLines(services)]
 }
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */
-export function notTestableLines(services: readonly ServiceStatus[]): string[] {
+function notTestableLines(services: readonly ServiceStatus[]): string[] {
   return services.flatMap(({name, notTestable}) => (notTestable ? `${name} is not testable: ${notTestable}` : []))
 }
 

@@ -1,15 +1,8 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/catalog/survival.js'
-import {
-  backupText,
-  clusterFindingLines,
-  notTestableLines,
-  openFindingLines,
-  problemText,
-  statusReminders,
-} from '../../autopilot/cli/findings.js'
-import {auditIfDue} from '../../autopilot/jobs/audit.js'
+import {backupText, problemText, statusNotes, statusReminders} from '../../autopilot/cli/findings.js'
+import {auditIfDue} from '../../autopilot/jobs/audit/run.js'
 import {reviewRestoreAccess} from '../../autopilot/jobs/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
@@ -21,7 +14,7 @@ import {reportDaemon} from '../../autopilot/cli/remote/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
+import {clusterFindings, needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
 import type {Component} from '../../autopilot/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
@@ -116,8 +109,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
-    const others = isOne ? [] : clusterFindingLines(autopilot)
-    const findings = [...openFindingLines(rows, problems), ...others, ...notTestableLines(rows)]
+    const findings = statusNotes(rows, problems, isOne ? [] : clusterFindings(autopilot, timing.now()))
     if (this.format === 'table' && findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
     return shown
   }

@@ -4,7 +4,7 @@ import {clusterFindings, serviceStatus} from '../../../src/autopilot/catalog/sta
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Daemon} from '../../../src/autopilot/daemon/daemon.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
-import {auditIfDue} from '../../../src/autopilot/jobs/audit.js'
+import {auditIfDue} from '../../../src/autopilot/jobs/audit/run.js'
 import {refreshTargets} from '../../../src/autopilot/jobs/scrub.js'
 import {DoctorMonitor} from '../../../src/autopilot/monitoring/doctor-monitor.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'

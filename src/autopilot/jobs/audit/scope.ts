@@ -1,13 +1,13 @@
 /** Decides which faults of the backup audit the autopilot reports. */
-import {UNKNOWN_CODES, type AuditCode} from '../../domain/audit/codes.js'
-import {enabledJobs} from '../../domain/audit/coverage.js'
-import type {AuditFacts} from '../../domain/audit/facts.js'
-import type {Fault} from '../../domain/audit/finding.js'
-import type {Guest} from '../../domain/guest.js'
-import type {Autopilot} from '../autopilot.js'
-import type {FindingKind} from '../catalog/records.js'
-import {guestSelector, type ServiceSettings} from '../settings/settings.js'
-import {copyTargets, primaryTarget} from '../settings/target.js'
+import {UNKNOWN_CODES, type AuditCode} from '../../../domain/audit/codes.js'
+import {enabledJobs} from '../../../domain/audit/coverage.js'
+import type {AuditFacts} from '../../../domain/audit/facts.js'
+import type {Fault} from '../../../domain/audit/finding.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {FindingKind} from '../../catalog/records.js'
+import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
+import {copyTargets, primaryTarget} from '../../settings/target.js'
 
 /** The codes which say that no job will back up a guest. */
 export const NO_JOB: ReadonlySet<AuditCode> = new Set(['job-disabled', 'job-never-due', 'job-on-other-node', 'no-job'])

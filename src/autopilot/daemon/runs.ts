@@ -105,15 +105,10 @@ export class DaemonRuns {
     ]
   }
 
-  /**
-   * The job that runs restore tests. It skips services that have no backup yet, such as one that was added today. If
-   * their first backup is overdue, the user gets a separate alert.
-   */
   private restoreTestJob(schedule: string): Job {
     const begin = () => {
-      const {catalog, settings} = this.autopilot
       const tests = this.runs()['restore-test']
-      const services = tests.choose(settings.services.filter(({name}) => catalog.hasReplicas(name)))
+      const services = tests.due(schedule)
       if (services.length === 0) return async () => {}
       const run = tests.plan(services, true)
       return (signal: AbortSignal) => this.carryOut('restore-test', run, signal)

@@ -10,6 +10,7 @@ import {nameList} from '../settings/notification.js'
 import {primaryTargets} from '../settings/target.js'
 
 const WEEK_MS = 7 * DAY_MS
+const MONTH_DAYS = 31
 const MAX_LISTED_PROBLEMS = 10
 
 /** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
@@ -35,6 +36,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     }),
     ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
     restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
+    ...bootedGuests(autopilot, backedUp),
     ...(problems.length > 0 ? ['Open problems:'] : []),
     ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
     ...(omitted > 0 ? [`- and ${omitted} more`] : []),
@@ -74,6 +76,20 @@ function restoreTests(tested: readonly ServiceStatus[]): string {
     return restoreTest === 'failed' ? `${name} failed` : `${name} could not be tested`
   })
   return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`
+}
+
+/** Returns a line that counts the guests whose latest restore test booted them, or no line if no guest is tested. */
+function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly ServiceStatus[]): string[] {
+  const bootable = settings.services.filter((service) => service.restoreTest && drivers.source(service).sandbox)
+  const guests = statuses.filter(({name}) => bootable.some((service) => service.name === name))
+  if (guests.length === 0) return []
+  const since = timing.now() - MONTH_DAYS * DAY_MS
+  const booted = guests
+    .filter(({restoreTest, restoreTestPartial}) => restoreTest === 'ok' && !restoreTestPartial)
+    .filter(({restoreTestedAt}) => restoreTestedAt !== undefined && Date.parse(restoreTestedAt) >= since)
+  const untestable = guests.filter(({restoreTest}) => restoreTest === 'not-testable').map(({name}) => name)
+  const count = `Booted from a backup in the last month: ${booted.length} of ${counted(guests.length, 'guest')}.`
+  return [untestable.length === 0 ? count : `${count} Not testable: ${nameList(untestable)}.`]
 }
 
 /**

@@ -62,7 +62,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
-    '  restore_testing: {schedule: monthly}  # restores three services into a sandbox',
+    '  restore_testing: {enabled: true}  # tests every service once a month',
     ...(draft === undefined
       ? []
       : ["  system_files: true  # backs up each node's fstab, kernel options, etc. over SSH"]),

@@ -25,7 +25,7 @@ import {SERVICES} from '../services/list.js'
 import {fileSettings} from '../services/paths.js'
 import {PRESET_NAMES} from '../services/presets.js'
 import {parseExcept} from '../settings/known-guest.js'
-import {PRIORITIES} from '../settings/test-choice.js'
+import {DEFAULT_TEST_SCHEDULE, PRIORITIES} from '../settings/test-choice.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {parseSize} from '../../domain/text/size.js'
 import {PACKAGE_MANAGERS} from '../settings/update.js'
@@ -120,12 +120,12 @@ const restoreTesting = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to pause scheduled restore tests.', true),
   schedule: optional(
     schedule,
-    'Schedule on which the daemon runs restore tests. Without a schedule, restore tests run only when you start them.',
+    'Schedule on which the daemon runs the restore tests that are due. Tests of guests wait for Proxmox backup jobs.',
+    DEFAULT_TEST_SCHEDULE,
   ),
   random_services: optional(
     count,
-    'Number of services whose backups are tested in each run of restore tests. Restore tests rotate through the services.',
-    3,
+    'Test this many services in every run, longest untested first. By default, each service is tested once a month.',
   ),
   vmid_range: optional(
     z.string().check(z.refine((text) => parseVmidSpan(text).isOk())),

@@ -19,6 +19,7 @@ import {
   type ServiceChecks,
   type ServiceSettings,
 } from '../settings/settings.js'
+import {DEFAULT_TEST_SCHEDULE} from '../settings/test-choice.js'
 import type {KnownGuest} from '../settings/known-guest.js'
 import type {UpdateSettings} from '../settings/update.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
@@ -381,16 +382,15 @@ function restoreTestsOf({
   cleanup_after_test: clean = true,
   cleanup_delay_minutes: delay = 0,
   notifications,
-  random_services: perRound = 3,
+  random_services: perRound,
   rto_target_minutes: target,
-  schedule,
+  schedule = DEFAULT_TEST_SCHEDULE,
   storage,
   vmid_range: vmids = DEFAULT_TEST_VMIDS,
   ...raw
 }: NonNullable<RawBackup['restore_testing']> = {}): RestoreTestSettings {
   return {
-    ...defined({schedule: raw.enabled === false ? undefined : schedule, storage}),
-    perRound,
+    ...defined({schedule: raw.enabled === false ? undefined : schedule, storage, perRound}),
     vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
     keep: !clean,
     delayMs: delay * MINUTE_MS,

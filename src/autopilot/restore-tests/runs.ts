@@ -2,19 +2,22 @@ import {ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {formatDuration} from '../../domain/time/duration.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {TestGuest} from '../catalog/restorer.js'
 import {UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isNotTestable, NOT_TESTABLE_PREFIX, notTestable} from '../catalog/test-outcome.js'
+import {targetStatus} from '../catalog/target-status.js'
 import {chooseBackup, openBackup} from '../jobs/backups.js'
 import {ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
-import {isUnreachableFailure} from '../settings/run.js'
+import {isUnreachableFailure, timeOfRun} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {copyTargets, type Target} from '../settings/target.js'
-import {chooseForTest} from '../settings/test-choice.js'
+import {copyTargets, isInCluster, primaryTarget, type Target} from '../settings/target.js'
+import {dueForTest, longestUntested, type TestCandidate} from '../settings/test-choice.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
+import {checkJobWindow} from './job-window.js'
 import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
 
 export interface RestoreTestResult extends TestProof {
@@ -49,6 +52,8 @@ export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): s
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */
 const COPY_INTERVAL = 4
+/** How many services `autopilot restore-test` tests if the user names none. */
+const ON_REQUEST = 3
 
 /**
  * Performs restore tests: restores the newest backups alongside the originals, without network access, and checks that
@@ -58,15 +63,22 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected readonly kind = 'restore-test'
   protected override readonly retriesMissedSteps = true
 
-  /** Chooses the services for the next round of restore tests. */
+  /** Chooses the services that have gone longest without a test, whether or not they are due. */
   choose(services: readonly ServiceSettings[] = this.autopilot.settings.services): readonly ServiceSettings[] {
-    const {settings, state} = this.autopilot
-    const {count, of} = state.rounds(this.kind)
-    const candidates = services.flatMap(({backup, name, restoreTest}) =>
-      backup && restoreTest !== undefined ? [{name, priority: restoreTest.priority, rounds: of.get(name) ?? []}] : [],
-    )
-    const chosen = chooseForTest(candidates, settings.restoreTests.perRound, count)
-    return services.filter(({name}) => chosen.includes(name))
+    const {settings, timing} = this.autopilot
+    return longestUntested(this.candidates(services), timing.now())
+      .slice(0, settings.restoreTests.perRound ?? ON_REQUEST)
+      .map(({service}) => service)
+  }
+
+  /** Chooses the services for a scheduled run. Skips those that have no backup yet, which has an alert of its own. */
+  due(schedule: string): readonly ServiceSettings[] {
+    const {catalog, settings, timing} = this.autopilot
+    const services = settings.services.filter(({name}) => catalog.hasReplicas(name))
+    if (settings.restoreTests.perRound !== undefined) return this.choose(services)
+    const now = timing.now()
+    const nextRunAt = (nextScheduled(schedule, now / 1000, settings.timeZone) ?? Infinity) * 1000
+    return dueForTest(this.candidates(services), now, nextRunAt).map(({service}) => service)
   }
 
   /**
@@ -183,11 +195,28 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     service: ServiceSettings,
     options: RunOptions,
   ): Promise<Result<RestoreTestResult, Failure>> {
-    return this.test(run, service, options)
+    if (options.isScheduled !== true || !isInCluster(service)) return this.test(run, service, options)
+    const {autopilot} = this
+    const {settings, timing} = autopilot
+    const {newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
+    const test = {delayMs: settings.restoreTests.delayMs, sizeBytes: newest?.sizeBytes}
+    return (await autopilot.cluster())
+      .asyncAndThen((pve) => checkJobWindow(pve, test))
+      .mapErr(notTestable)
+      .andThen(() => this.test(run, service, options))
+  }
+
+  private candidates(services: readonly ServiceSettings[]): (TestCandidate & {readonly service: ServiceSettings})[] {
+    return services.flatMap((service) => {
+      if (!service.backup || service.restoreTest === undefined) return []
+      const step = this.autopilot.state.lastStep(service.name, this.kind)
+      const lastTest = step && {at: timeOfRun(step.run), hasPassed: step.outcome === 'ok'}
+      return {service, priority: service.restoreTest.priority, ...defined({lastTest})}
+    })
   }
 
   private recordedTests({name}: ServiceSettings): number {
-    return this.autopilot.state.rounds(this.kind).of.get(name)?.length ?? 0
+    return this.autopilot.state.countSteps(name, this.kind)
   }
 }
 

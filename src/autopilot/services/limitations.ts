@@ -35,7 +35,7 @@ export async function findLimitations(autopilot: Autopilot): Promise<LimitationR
   const namesByText = new Map<string, Set<string>>()
   for (const {limitation, service} of found) {
     const text = limitationText(limitation)
-    if (blocksJob(limitation, service, autopilot.settings)) {
+    if (blocksJob(limitation, service)) {
       const error = failure('not-supported', text, {details: {feature: limitation.feature}})
       problems.push({target: service.name, ok: false, error})
     } else {

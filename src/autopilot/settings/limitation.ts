@@ -1,4 +1,4 @@
-import type {AutopilotSettings, ServiceSettings} from './settings.js'
+import type {ServiceSettings} from './settings.js'
 
 /** A feature that the host of a service does not support, for example because of its license. */
 export interface Limitation {
@@ -11,15 +11,9 @@ export interface Limitation {
   readonly remedy?: string
 }
 
-/** True if a limitation of the host blocks one of the service's scheduled jobs: backups, restore tests or updates. */
-export function blocksJob(
-  {feature}: Limitation,
-  service: ServiceSettings,
-  {restoreTests}: Pick<AutopilotSettings, 'restoreTests'>,
-): boolean {
+/** True if a limitation of the host blocks the service's backups or updates. An untestable service is only a warning. */
+export function blocksJob({feature}: Limitation, service: ServiceSettings): boolean {
   if (feature === 'backup') return service.backup
-  if (feature === 'restore-test')
-    return service.backup && service.restoreTest !== undefined && restoreTests.schedule !== undefined
   return feature === 'rollback' && service.update?.snapshot === true
 }
 

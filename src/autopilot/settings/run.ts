@@ -10,6 +10,7 @@ const UNDECIDED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unk
 
 const UNREACHABLE_KINDS: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
 const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
+  'backup-job',
   'dependency-down',
   'folder-away',
   'restore-open',
@@ -17,7 +18,7 @@ const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
   'storage-not-online',
 ])
 
-/** True if a failure only means that a cluster, host or storage was unreachable or disconnected. */
+/** True if a failure only means that a cluster, host or storage was unreachable, disconnected or busy. */
 export function isUnreachableFailure({details, kind}: Failure): boolean {
   return UNREACHABLE_KINDS.has(kind) || UNREACHABLE_REASONS.has(details?.['reason'])
 }

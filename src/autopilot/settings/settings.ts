@@ -129,7 +129,8 @@ export interface ServiceChecks {
 export interface RestoreTestSettings {
   /** Schedule for restore tests. Absent if they run only on request. */
   readonly schedule?: string
-  readonly perRound: number
+  /** A fixed number of services per run. Absent if each service is tested once a month. */
+  readonly perRound?: number
   readonly vmids: VmidSpan
   readonly storage?: string
   readonly targetMs?: number

@@ -1,37 +1,46 @@
+import {DAY_MS} from '../../domain/time/duration.js'
+
 export const PRIORITIES = ['high', 'normal', 'low'] as const
 export type Priority = (typeof PRIORITIES)[number]
 
+/** After the usual backup times, and off the full hour, when a backup job may be starting. */
+export const DEFAULT_TEST_SCHEDULE = '05:15'
+
 export interface TestCandidate {
-  readonly name: string
   readonly priority: Priority
-  /** The numbers of the restore test rounds that included this service, in ascending order. The first round is 0. */
-  readonly rounds: readonly number[]
+  /** The latest restore test, even if it could not run. `at` is in ms since 1970. */
+  readonly lastTest?: {readonly at: number; readonly hasPassed: boolean}
 }
 
-/** How often services of each priority get a restore test, relative to each other. */
-const WEIGHTS: Readonly<Record<Priority, number>> = {high: 2, normal: 1, low: 1}
-/** Number of past restore tests per service that are considered when choosing the next services to test. */
-const REMEMBERED = 8
+/** Four weeks put a test into every calendar month. */
+const INTERVAL_DAYS: Readonly<Record<Priority, number>> = {high: 14, normal: 28, low: 28}
+const RETRY_DAYS = 7
 
 /**
- * Chooses the services for a round of restore tests. Untested services come first. The others take turns, and those
- * with high priority are tested more often. For example, with 10 services and 2 tests per round, each is first tested
- * within 5 rounds, and then at least every 10 rounds.
+ * Sorts services by the time since their last restore test, longest first. That time counts double with high priority.
+ * A test that could not run counts too, so that an untestable service does not block the others.
  */
-export function chooseForTest(candidates: readonly TestCandidate[], count: number, round: number): string[] {
-  const perRound = Math.min(Math.max(1, count), candidates.length)
-  const all = candidates.reduce((sum, {priority}) => sum + WEIGHTS[priority], 0)
-  const longest = 2 * Math.ceil(candidates.length / perRound)
-  const ranked = candidates.map(({name, priority, rounds}) => {
-    const last = rounds.at(-1) ?? -1
-    const known = rounds.slice(-REMEMBERED)
-    // Among services that never had a restore test, those with low priority come last.
-    if (known.length === 0) return {name, last: PRIORITIES.indexOf(priority), due: Number.NEGATIVE_INFINITY}
-    const due = (known[0] ?? 0) + (known.length * all) / perRound / WEIGHTS[priority]
-    return {name, last, due: round - last >= longest - 1 ? Number.MIN_SAFE_INTEGER : due}
-  })
-  return ranked
-    .sort((a, b) => (a.due === b.due ? a.last - b.last : a.due - b.due))
-    .slice(0, perRound)
-    .map(({name}) => name)
+export function longestUntested<T extends TestCandidate>(candidates: readonly T[], now: number): T[] {
+  const urgency = ({lastTest, priority}: T): number =>
+    lastTest === undefined ? Number.MAX_VALUE : (now - lastTest.at) / INTERVAL_DAYS[priority]
+  const rank = ({priority}: T): number => PRIORITIES.indexOf(priority)
+  return candidates.toSorted((a, b) => urgency(b) - urgency(a) || rank(a) - rank(b))
+}
+
+/**
+ * Chooses the services for a scheduled run, so that each is tested once a month. A run takes only its share of the
+ * month's tests. If that leaves capacity, a test that did not pass is repeated after a week.
+ * @param nextRunAt when the following run starts, in ms since 1970
+ */
+export function dueForTest<T extends TestCandidate>(candidates: readonly T[], now: number, nextRunAt: number): T[] {
+  const isDue = ({lastTest, priority}: T): boolean => {
+    if (lastTest === undefined) return true
+    const days = lastTest.hasPassed ? INTERVAL_DAYS[priority] : RETRY_DAYS
+    return lastTest.at + days * DAY_MS < nextRunAt
+  }
+  const testsPerDay = candidates.reduce((sum, {priority}) => sum + 1 / INTERVAL_DAYS[priority], 0)
+  const share = Math.ceil((testsPerDay * (nextRunAt - now)) / DAY_MS)
+  return longestUntested(candidates, now)
+    .filter((candidate) => isDue(candidate))
+    .slice(0, share)
 }

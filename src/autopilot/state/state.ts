@@ -283,22 +283,10 @@ export class AutopilotState {
     })
   }
 
-  /**
-   * Counts the runs of one kind of job. `of` lists the runs that included each service: `[0, 2]` means the first and
-   * the third run.
-   */
-  rounds(kind: RunKind): {readonly count: number; readonly of: ReadonlyMap<string, readonly number[]>} {
-    const sql = `select service, dense_rank() over (order by run) - 1 as round
-      from steps join runs on run = runs.id where kind = ? order by run`
-    const of = new Map<string, number[]>()
-    let count = 0
-    for (const row of this.database.all(sql, kind)) {
-      const service = String(row['service'])
-      of.set(service, [...(of.get(service) ?? []), Number(row['round'])])
-      count = Number(row['round']) + 1
-    }
-
-    return {count, of}
+  /** Counts the runs of one kind that included a service. */
+  countSteps(service: string, kind: RunKind): number {
+    const sql = 'select count(*) as count from steps join runs on run = runs.id where service = ? and kind = ?'
+    return Number(this.database.get(sql, service, kind)?.['count'])
   }
 
   /** Returns the IDs of the runs that a live process is working on. */

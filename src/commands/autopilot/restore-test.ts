@@ -7,7 +7,7 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/comma
 export default class AutopilotRestoreTest extends AutopilotCommand {
   static override summary = 'Test that backups can be restored.'
   static override description = [
-    'Tests the latest backups by restoring them, without touching the original services. If you name no services, the command tests the backups of the services that are next in the rotation.',
+    'Tests the latest backups by restoring them, without touching the original services. If you name no services, the command tests the three that have gone longest without a test, or as many as restore_testing.random_services says.',
     'A restore test restores a VM or container as a temporary guest with no network. The test verifies that the guest is isolated, starts it, runs the health checks of the service inside it, and then deletes it. Temporary guests use the VMIDs in restore_testing.vmid_range.',
     'A restore test of files restores them to a temporary folder and compares them with the backup.',
   ].join('\n\n')

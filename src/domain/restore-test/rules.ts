@@ -34,14 +34,14 @@ export function estimateRestoreMs(sizeBytes = 0, bandwidthKib = 0): number {
 
 /**
  * Returns a `refused` failure if a job would back up a test guest that exists until `endMs`. A job that is already
- * running has chosen its guests.
+ * running has chosen its guests. Without `node`, the test guest may be on any node.
  */
 export function jobConflict(
   jobs: readonly BackupJob[],
-  {endMs, node, pool}: {readonly endMs: number; readonly node: string; readonly pool?: string | undefined},
+  {endMs, node, pool}: {readonly endMs: number; readonly node?: string; readonly pool?: string | undefined},
 ): Failure | undefined {
   const due = jobs
-    .filter((job) => job.enabled && (job.node ?? node) === node)
+    .filter((job) => job.enabled && (node === undefined || (job.node ?? node) === node))
     .filter((job) => job.all || (pool !== undefined && job.pool === pool))
     .find(({nextRunAt}) => nextRunAt !== undefined && Date.parse(nextRunAt) <= endMs)
   if (due === undefined) return undefined

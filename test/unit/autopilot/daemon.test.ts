@@ -100,7 +100,7 @@ describe('the daemon', () => {
       return name === 'broken' ? fail('unreachable', 'no answer') : ok([])
     },
     pruneRollbackPoints: async ({name}: ServiceSettings) => void tidied.push(name),
-    choose: () => [service('db')],
+    due: () => [service('db')],
     sweep: async () => fail('permission', 'not allowed'),
   })
 

@@ -6,7 +6,6 @@ import fc from 'fast-check'
 import {spawnSync} from 'node:child_process'
 import {NO_SYSTEMD, systemCheck} from '../../../src/autopilot/checks/systemd.js'
 import {testGuestName} from '../../../src/domain/restore-test/test-guest.js'
-import {chooseForTest, type TestCandidate} from '../../../src/autopilot/settings/test-choice.js'
 import {dangers, guests, isolationTrial} from '../../helpers/isolation-trials.js'
 
 const RUNS = Number(process.env['ISOLATION_RUNS'] ?? 1000)
@@ -57,33 +56,6 @@ describe('restore tests', () => {
     expect(run(['a.service failed'])).to.equal('b.service failed\n')
     expect(run(['b.service failed', 'a.service failed'])).to.equal('')
     fs.rmSync(folder, {recursive: true, maxRetries: 10})
-  })
-
-  it('restore tests rotate through the services, and test important ones twice as often', () => {
-    for (const [services, perRound, high] of [
-      [10, 3, 2],
-      [7, 1, 3],
-      [25, 4, 10],
-      [3, 5, 1],
-    ] as const) {
-      const rounds = Array.from({length: services}, (): number[] => [])
-      const most = Math.ceil(services / perRound)
-      // Weekly, for five years.
-      for (let round = 0; round < 260; round++) {
-        const candidates = rounds.map((known, at): TestCandidate => ({
-          name: String(at),
-          priority: at < high ? 'high' : 'normal',
-          rounds: known,
-        }))
-        for (const name of chooseForTest(candidates, perRound, round)) rounds[Number(name)]!.push(round)
-      }
-
-      expect(Math.max(...rounds.map(([first = 0]) => first))).to.be.below(most)
-      const gaps = rounds.flatMap((known) => known.slice(1).map((round, at) => round - known[at]!))
-      expect(Math.max(...gaps)).to.be.at.most(2 * most)
-      const mean = (part: readonly number[][]): number => part.reduce((sum, {length}) => sum + length, 0) / part.length
-      if (perRound < services / 2) expect(mean(rounds.slice(0, high)) / mean(rounds.slice(high))).to.be.within(1.8, 2.2)
-    }
   })
 
   it('test guests have valid host names', () => {

@@ -10,11 +10,10 @@ import {failure} from '../../../src/domain/failure.js'
 
 const TEST = {restoreTest: {priority: 'normal'}}
 
-function check(limitations: ServiceKind['limitations'], services: readonly object[], schedule?: string) {
+function check(limitations: ServiceKind['limitations'], services: readonly object[]) {
   sinon.define(generic, 'limitations', limitations)
   const settings = {
     services: services.map((service) => ({type: 'generic', backup: true, ...service})),
-    restoreTests: {schedule},
   }
   return findLimitations({settings} as unknown as Autopilot)
 }
@@ -26,7 +25,6 @@ describe('limitations of hosts', () => {
 
   const cases = [
     {feature: 'backup', needed: {}, unneeded: {backup: false}},
-    {feature: 'restore-test', needed: TEST, unneeded: {}},
     {feature: 'rollback', needed: {update: {snapshot: true}}, unneeded: {update: {snapshot: false}}},
   ] as const
   for (const {feature, needed, unneeded} of cases) {
@@ -35,13 +33,13 @@ describe('limitations of hosts', () => {
         {name: 'web', ...needed},
         {name: 'db', ...unneeded},
       ]
-      const {problems, warnings} = await check(lacks(feature), services, 'daily')
+      const {problems, warnings} = await check(lacks(feature), services)
       expect(problems.map(({error, target}) => [target, error.kind])).to.deep.equal([['web', 'not-supported']])
       expect(warnings).to.deep.equal(['db: no license. Buy one'])
     })
   }
 
-  it('warns once for all services if restore tests are impossible but not scheduled', async () => {
+  it('warns once for all services if restore tests are impossible', async () => {
     const services = ['web', 'db'].map((name) => ({name, ...TEST}))
     const {problems, warnings} = await check(lacks('restore-test'), services)
     expect(problems).to.deep.equal([])

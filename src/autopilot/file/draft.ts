@@ -49,7 +49,7 @@ export function inline(value: unknown): string {
  */
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
-  const {services = [], storage} = draft ?? {}
+  const {coverage, services = [], storage} = draft ?? {}
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
@@ -57,7 +57,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     '# To enable an example line, such as #except, remove the leading #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',
-    '  schedule: "03:30"',
+    `  schedule: "03:30"${coverage === undefined ? '' : '  # Proxmox jobs keep their own schedule and retention'}`,
     `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`,
     `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
@@ -118,8 +118,8 @@ const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
  * suggested, as a commented-out example.
  */
 function guestLines(service: AutopilotDraft['services'][number]): string[] {
-  const {hasHelperScript, name, packages, storage, type, vmid} = service
-  if (storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
+  const {hasHelperScript, isExcluded, name, packages, storage, type, vmid} = service
+  if (isExcluded || storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
   const example = inline({name, type, vmid, update: {strategy: 'helper-script'}})
   return hasHelperScript ? [`  #- ${example}  # ${HELPER_SCRIPT_WARNING}`] : []
 }
@@ -127,6 +127,7 @@ function guestLines(service: AutopilotDraft['services'][number]): string[] {
 /** Formats a guest as a service entry of the config file. */
 export function guestLine({
   hasHelperScript,
+  isExcluded,
   name,
   packages,
   sameNode,
@@ -140,10 +141,12 @@ export function guestLine({
     type,
     vmid,
     ...defined({storage}),
+    ...(isExcluded && {backup: false}),
     ...(stopped === true && {health_checks: []}),
     ...(packages && {update: {strategy: packages}}),
   }
   const remarks = [
+    ...(isExcluded ? ['excluded from a Proxmox job'] : []),
     ...(sameNode ? ['backups stay on the same node'] : []),
     ...(hasHelperScript
       ? [`to update the app in this container, add update: {strategy: helper-script}, which ${HELPER_SCRIPT_WARNING}`]

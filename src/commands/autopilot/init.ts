@@ -6,7 +6,8 @@ import {chooseBackend, passwordLines} from '../../autopilot/cli/init/backend.js'
 import {copiesOf, createTopic, mailChannels} from '../../autopilot/cli/init/choices.js'
 import {InitCommand, type Written} from '../../autopilot/cli/init/command.js'
 import {answerFlags, esxiFlags, startFlags} from '../../autopilot/cli/init/flags.js'
-import {reportGuests} from '../../autopilot/cli/init/guests.js'
+import {draftGuests, reportGuests} from '../../autopilot/cli/init/guests.js'
+import {jobLines, missedGuestLines} from '../../autopilot/cli/init/jobs.js'
 import {draftText} from '../../autopilot/file/draft.js'
 import {existingText, newAutopilotFile} from '../../autopilot/file/load.js'
 import type {FoundService} from '../../autopilot/hosts/kind.js'
@@ -21,6 +22,7 @@ export default class AutopilotInit extends InitCommand {
   static override description = [
     'In a terminal, a setup wizard asks about guests, folders, alerts, updates and copies, and shows the config file before saving it. The wizard then makes a first backup, starts the autopilot as a service, and prints the dashboard link. Without a terminal, those steps need --start. The exit code is 9 if one of them fails.',
     'By default, the autopilot backs up every VM and container except templates, including guests that you create later. Without Proxmox VE, the wizard asks only about folders; in a script, use --root with --folder or --host.',
+    'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the backups of the job. Guests that a job excludes are only monitored.',
     'Backups of files go to a restic repository, which stores only changes. If restic is missing, the setup wizard offers to install it. Without restic, the autopilot writes one full archive per backup.',
     'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace.',
   ].join('\n\n')
@@ -88,9 +90,7 @@ export default class AutopilotInit extends InitCommand {
     const context = await currentContext(environment, this.globals.context)
     // Files and hosts can be backed up without Proxmox VE.
     const hasCluster = context !== undefined || (!this.isAsked && flags.host === undefined && root === undefined)
-    const inventory = hasCluster ? await this.use(AutopilotInventory) : undefined
-    const found = inventory && (await this.unwrap(inventory.draft(flags.storage)))
-    const draft = found && updates ? await inventory?.withPackages(found) : found
+    const draft = hasCluster ? await draftGuests(this, await this.use(AutopilotInventory), flags) : undefined
     const mail = mailChannels(flags, await this.mailPassword(flags), environment)
     const topic = this.unwrap(createTopic(flags, environment))
     const channels = topic === undefined ? mail : [{type: 'ntfy', url_file: topic.file}, ...mail]
@@ -105,22 +105,26 @@ export default class AutopilotInit extends InitCommand {
     if (!(await this.create(file, text))) return undefined
 
     const storage = draft?.storage
-    const guests = (draft?.services ?? []).filter(
-      ({name, vmid}) => !except.includes(name) && !except.includes(String(vmid)),
-    )
+    const guests = draft?.services ?? []
     await reportGuests(this, guests, storage)
-    await this.warnIfNoSpace(storage, except)
+    if (storage !== undefined) await this.warnIfNoSpace(storage, except)
     await this.prepareCopies(settings)
     for (const line of await passwordLines(settings, copies)) this.note(line)
     await this.reportFileSpace(settings)
 
-    const storages = [...new Set([storage, ...guests.map((guest) => guest.storage ?? storage)])]
-    const where = storage === undefined ? root : `storage ${storages.join(' and ')}`
+    const used = [storage, ...guests.map((guest) => guest.job?.storage ?? guest.storage)]
+    const storages = [...new Set(used.filter((name) => name !== undefined))]
+    const where = storages.length === 0 ? root : `storage ${storages.join(' and ')}`
     const destination = where === undefined ? 'no storage for backups found' : `backups go to ${where}`
     const services = guests.length + hosted.length
+    const jobs = [...new Set(guests.flatMap(({job}) => job?.id ?? []))]
+    const lines = [
+      `${file} written: ${counted(services, 'service')}, ${destination}`,
+      ...(draft === undefined ? [] : [...jobLines(draft), ...missedGuestLines(draft)]),
+    ]
     return {
-      result: {file, services, ...(storage !== undefined && {storage})},
-      summary: `${file} written: ${counted(services, 'service')}, ${destination}`,
+      result: {file, services, ...(storage !== undefined && {storage}), ...(jobs.length > 0 && {jobs})},
+      summary: lines.join('\n'),
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Question 1: will the guest be backed up? `not-backed-up` cannot answer it, because it counts disabled jobs. */
 import {isByAutopilot} from '../backup/autopilot-mark.js'
 import type {Guest} from '../guest.js'
-import {guestsOfJob} from '../job/job.js'
+import {guestsOfJob, type BackupJob} from '../job/job.js'
 import {nextDue} from '../job/last-run.js'
 import {DAY_MS} from '../time/duration.js'
 import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFacts, type GuestFacts} from './facts.js'
@@ -13,7 +13,7 @@ import {safeStorage, scheduleBackups} from './remedies.js'
 const RECENT_MS = 8 * DAY_MS
 
 /** The enabled jobs that include the guest on its current node, whether or not they can succeed. */
-export function enabledJobs(guest: Guest, {jobs = []}: ClusterFacts): AuditedJob[] {
+export function enabledJobs<Job extends BackupJob>(guest: Guest, {jobs = []}: {readonly jobs?: readonly Job[]}): Job[] {
   return jobs.filter((job) => job.enabled && guestsOfJob(job, [guest]).length > 0)
 }
 
@@ -25,7 +25,10 @@ export function workingJobs(guest: Guest, facts: AuditFacts): AuditedJob[] {
 }
 
 /** Why a guest needs no backup, or undefined if it needs one. */
-export function exemptionOf(guest: Guest, facts: ClusterFacts): 'excluded' | 'template' | undefined {
+export function exemptionOf(
+  guest: Guest,
+  facts: {readonly jobs?: readonly BackupJob[]},
+): 'excluded' | 'template' | undefined {
   if (enabledJobs(guest, facts).length > 0) return undefined
   if (guest.template) return 'template'
   const {jobs = []} = facts
@@ -82,7 +85,7 @@ export function jobFaults({guests, jobs = [], seesAllGuests}: ClusterFacts): Fau
 }
 
 /** True if the job would include the guest on any node. */
-function selects(job: AuditedJob, guest: Guest): boolean {
+function selects(job: BackupJob, guest: Guest): boolean {
   return guestsOfJob({...job, node: guest.node}, [guest]).length > 0
 }
 

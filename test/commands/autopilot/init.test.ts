@@ -120,6 +120,12 @@ describe('the storage prompt of autopilot init', () => {
       expect(await firstChoice(cluster, [except])).to.match(/the backups fit$/)
   })
 
+  it('does not count the guests that a Proxmox job backs up', async () => {
+    const jobs = new Map([[101, [{id: 'nightly', storage: 'local', schedule: '02:00'}]]])
+    const coverage = {jobs, excluded: new Set<number>(), isReadOnly: false}
+    expect(await firstChoice({...cluster, coverage})).to.match(/the backups fit$/)
+  })
+
   it('does not say that backups of unknown size fit', async () => {
     expect(await firstChoice({...cluster, estimates: []})).to.match(/no size estimate for 2 guests$/)
   })

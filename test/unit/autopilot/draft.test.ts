@@ -7,6 +7,7 @@ import {draftText} from '../../../src/autopilot/file/draft.js'
 import {loadAutopilot} from '../../../src/autopilot/file/load.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import {AutopilotInventory} from '../../../src/autopilot/hosts/proxmox.js'
+import {JobRepository} from '../../../src/repositories/cluster/jobs.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
@@ -34,6 +35,7 @@ const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): N
 describe('the config file that init drafts', () => {
   const draft = async (guests: readonly Guest[], storages: readonly NodeStorage[]) => {
     const pve = new StubPve()
+    pve.stub(JobRepository).list.callsFake(() => okAsync([]))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests, storages} as never))
     return (await new AutopilotInventory(pve).draft())._unsafeUnwrap()
   }

@@ -13,6 +13,7 @@ import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
+import {JobRepository} from '../../../src/repositories/cluster/jobs.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
@@ -49,6 +50,7 @@ describe('refreshing a config file', () => {
 
   const inventory = (guests: readonly Guest[]): AutopilotInventory => {
     const pve = new StubPve()
+    pve.stub(JobRepository).list.callsFake(() => okAsync([]))
     const storages = [storage('nas', 'a'), storage('local', 'b', false)]
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [...guests], storages} as never))
     pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!guests.some((existing) => existing.vmid === vmid)))

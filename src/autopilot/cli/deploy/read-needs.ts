@@ -13,7 +13,7 @@ import {isProxmoxStorage, storageOf} from '../../destinations/proxmox-storage/vo
 import {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import {ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
 import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.js'
-import {isInCluster, targetsOf} from '../../settings/target.js'
+import {isInCluster, primaryTarget, targetsOf} from '../../settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
 /**
@@ -71,7 +71,12 @@ export function readNeeds(
       if (result.value !== undefined) guests.set(result.target, result.value)
     }
 
-    const defaultStorages = settings.guests === undefined ? [] : await storagesOf(futureService('vm'))
+    const jobs = yield* reads.scheduledJobs()
+    const future = futureService('vm')
+    // Without a configured storage, a new guest uses the storage of whichever job will include it.
+    const followsJobs = (await storageOf({...primaryTarget(settings, future), reads}, undefined)).isErr()
+    const jobStorages = followsJobs ? jobs.flatMap(({storage}) => storage ?? []) : []
+    const defaultStorages = settings.guests === undefined ? [] : [...(await storagesOf(future)), ...jobStorages]
     // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.
     const vnets = await pve
       .service(Readers)

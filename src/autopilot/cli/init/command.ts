@@ -4,6 +4,7 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {byVmid} from '../../../domain/guest.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Autopilot} from '../../autopilot.js'
 import {shortageText} from '../../estimate/capacity.js'
 import {StorageEstimates} from '../../estimate/storage.js'
 import {declarationsOf, draftText, inline} from '../../file/draft.js'
@@ -11,8 +12,9 @@ import {withServices} from '../../file/edit.js'
 import {existingText, findAutopilotFile, newAutopilotFile} from '../../file/load.js'
 import {refreshText} from '../../file/refresh.js'
 import {replaceConfig} from '../../file/save.js'
+import {AllGuests} from '../../hosts/all-guests.js'
 import type {FoundService} from '../../hosts/kind.js'
-import {AutopilotInventory} from '../../hosts/proxmox.js'
+import {AutopilotInventory, needsOwnBackup} from '../../hosts/proxmox.js'
 import {uncoveredData} from '../../services/uncovered.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {isInCluster} from '../../settings/target.js'
@@ -24,6 +26,7 @@ import {reportSpace, reportUncovered} from '../findings.js'
 import {capacityLine} from './backend.js'
 import type {ChoiceFlags, Topic} from './choices.js'
 import {DiscoveryCommand} from './discovery-command.js'
+import {firstBackupArgs, jobLines} from './jobs.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {phoneAccessText} from '../install.js'
 import {nextSteps} from './next-steps.js'
@@ -67,9 +70,12 @@ export abstract class InitCommand extends DiscoveryCommand {
   private async readClusterFacts(file: string): Promise<ClusterFacts> {
     const draft = await this.unwrap((await this.use(AutopilotInventory)).draft())
     const {guests, storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
+    for (const line of jobLines(draft)) this.note(line)
     this.progress.start('estimate the size of the backups')
     const settings = await this.unwrap(this.load({file, text: draftText(draft, {})}))
-    const services = draft.services.map((service) => ({...service, backup: true, paths: [], exclude: []}))
+    const services = draft.services
+      .filter((service) => needsOwnBackup(service))
+      .map((service) => ({...service, backup: true, paths: [], exclude: []}))
     const autopilot = await this.openWith(settings, 'read')
     const {results} = await autopilot.part(StorageEstimates).all(services, {signal: this.signal})
     this.progress.stop()
@@ -77,6 +83,7 @@ export abstract class InitCommand extends DiscoveryCommand {
       guests: guests.filter(({template}) => !template).sort(byVmid),
       storages: storages.filter(({available, content}) => available && content.includes('backup')),
       best: draft.storage,
+      coverage: draft.coverage,
       estimates: results.flatMap((result) => (result.ok ? result.value : [])),
     }
   }
@@ -268,7 +275,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     // current folder.
     const isFound = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr('') === file
     const fileArgs = isFound ? [] : ['--file', file]
-    const setup = {command: this, autopilot, fileArgs, fileWords}
+    const backupArgs = await firstBackupArgs(await this.withAllGuests(autopilot))
+    const setup = {command: this, autopilot, backupArgs, fileArgs, fileWords}
     const daemon = flags.start ? 'install' : undefined
     const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
     const plan: StartPlan = this.isAsked
@@ -276,7 +284,7 @@ export abstract class InitCommand extends DiscoveryCommand {
       : {daemon, firstBackup: firstBackup === true}
     const proof = await runStartPlan(setup, plan)
     const isRunning = autopilot.state.daemons.find(file) !== undefined || this.deploymentRecord() !== undefined
-    const steps = nextSteps(settings, {...plan, isRunning}, fileWords)
+    const steps = nextSteps(settings, {...plan, backupArgs, isRunning}, fileWords)
     const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
     const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment, fileWords)] : []
     const text = [summary, ...proof.lines, ...phone, '', ...steps].join('\n')
@@ -287,6 +295,14 @@ export abstract class InitCommand extends DiscoveryCommand {
 
     if (!proof.isOk) this.endWith(EXIT_CODES.partial)
     return this.present({...result, ...proof.fields}, {text, nameKey: 'file'})
+  }
+
+  /** Adds the services that `guests: all` stands for. Unlike `open`, it uses the file that `init` has written. */
+  private async withAllGuests(autopilot: Autopilot): Promise<Autopilot> {
+    const {settings} = autopilot
+    if (settings.guests === undefined) return autopilot
+    const guests = this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster(), true))
+    return this.openWith(await this.unwrap(this.load({file: settings.file, guests})), 'read')
   }
 
   private async write(file: string, expected: string | undefined, text: string): Promise<void> {

@@ -17,6 +17,11 @@ export const answerFlags = {
     'GUEST',
   ),
   storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
+  'jobs-only': Flags.boolean({
+    description:
+      'Leave all guest backups to your Proxmox backup jobs, and report guests without a job as a problem. This is the default with a read-only login.',
+    exclusive: ['storage'],
+  }),
   folder: textsFlag('Back up this folder on this machine. Needs --root. Can be repeated.', 'DIR'),
   root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
   backend: Flags.option({

@@ -1,5 +1,5 @@
 import type {AutopilotSettings} from '../../settings/settings.js'
-import {hasServices, type StartPlan} from './start.js'
+import type {Setup, StartPlan} from './start.js'
 
 /**
  * Lists the commands that set up what a new config file still lacks, such as alerts or a second copy.
@@ -7,11 +7,13 @@ import {hasServices, type StartPlan} from './start.js'
  */
 export function nextSteps(
   settings: AutopilotSettings,
-  plan: StartPlan & {readonly isRunning: boolean},
+  plan: StartPlan & Pick<Setup, 'backupArgs'> & {readonly isRunning: boolean},
   fileWords: string,
 ): string[] {
+  const backsUpAll = plan.backupArgs?.length === 0
   const steps = [
-    {words: 'backup run', purpose: 'back up everything now', isOpen: hasServices(settings) && !plan.firstBackup},
+    {words: 'backup run', purpose: 'back up everything now', isOpen: backsUpAll && !plan.firstBackup},
+    {words: 'status', purpose: 'show the existing backups', isOpen: !backsUpAll && settings.monitoring.cluster},
     {
       words: 'install --start',
       purpose: 'run everything on schedule',

@@ -2,10 +2,13 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
 import type {AppEnvironment} from '../../../config/locations.js'
-import {guestLabel, guestArgumentFor} from '../../../domain/guest.js'
+import {guestLabel, guestArgumentFor, nameOf} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {storageLabel} from '../../estimate/capacity.js'
+import {exceptMatcher} from '../../file/guests-of.js'
+import {draftOf, needsOwnBackup} from '../../hosts/proxmox.js'
+import {nameList} from '../../settings/notification.js'
 import {
   destinationQuestion,
   folderQuestion,
@@ -26,11 +29,14 @@ export function initQuestions(
   environment: AppEnvironment,
 ): Question[] {
   const except = (typed.flags['except'] ?? []) as string[]
+  const isReadOnly = cluster?.coverage?.isReadOnly === true
   const questions = [
-    ...(cluster === undefined ? [] : clusterQuestions(cluster, except)),
+    ...(cluster === undefined || isReadOnly || typed.flags['jobs-only'] === true
+      ? []
+      : clusterQuestions(cluster, except)),
     ...folderQuestions(cluster !== undefined || typed.flags['host'] !== undefined, environment),
     ...alertQuestions(),
-    ...(cluster === undefined ? [] : [updates]),
+    ...(cluster === undefined || isReadOnly ? [] : [updates]),
     ...copyQuestions(cluster, environment),
   ]
   return unanswered(questions, typed)
@@ -106,16 +112,31 @@ const updates: Question = {
 }
 
 function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): readonly Question[] {
-  const {best, guests, storages} = cluster
+  const {best, coverage, storages} = cluster
+  const isExcluded = exceptMatcher([...except])
+  const missed = draftOf(cluster, best, []).services.filter((service) => needsOwnBackup(service))
+  const guests = cluster.guests.filter((guest) => missed.some(({vmid}) => vmid === guest.vmid) && !isExcluded(guest))
+  if (coverage !== undefined && guests.length === 0) return []
+  const backsUp = (answers: Answers): boolean => (answers['--jobs-only'] ?? []).length === 0
+  const hasChoice = guests.length > (coverage === undefined ? 0 : 1)
   return [
+    {
+      key: '--jobs-only',
+      ask: `No job backs up ${nameList(guests.map((guest) => nameOf(guest)))}. Should the autopilot do that?`,
+      when: (answers) => coverage !== undefined && answers['--storage'] === undefined,
+      choices: () => [
+        {value: '', text: 'Yes', details: 'also for future guests that are in no job'},
+        {value: 'yes', text: 'No', details: 'a guest without a job is reported as a problem'},
+      ],
+    },
     {
       key: '?guests',
       ask: 'Which guests do you want to back up?',
-      when: (answers) => guests.length > 0 && answers['--except'] === undefined,
+      when: (answers) => hasChoice && backsUp(answers) && answers['--except'] === undefined,
       choices: () => [
         {
           value: '',
-          text: `All VMs and containers`,
+          text: coverage === undefined ? 'All VMs and containers' : 'All that are in no job',
           details: `${counted(guests.length, 'existing guest')}, and any that you create later`,
         },
         {value: 'except', text: 'All except some'},
@@ -128,15 +149,15 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
       isMany: true,
       choices: () =>
         guests.map((guest) => ({
-          value: guestArgumentFor(guest, guests),
+          value: guestArgumentFor(guest, cluster.guests),
           text: guestLabel(guest),
           details: `${asBytes(guest.diskBytes ?? 0)} on ${guest.node}`,
         })),
     },
     {
       key: '--storage',
-      ask: 'Storage for the backups of VMs and containers:',
-      when: () => storages.length > 0,
+      ask: `Storage for the backups of ${coverage === undefined ? 'VMs and containers' : 'guests without a job'}:`,
+      when: (answers) => storages.length > 0 && backsUp(answers),
       usual: () => best,
       choices: (answers) =>
         [...new Set(storages.map(({storage}) => storage))].map((name) =>

@@ -3,12 +3,14 @@ import type {NodeStorage} from '../../../domain/storage/storage.js'
 import {storageCapacities, type StorageCapacity} from '../../estimate/capacity.js'
 import type {ServiceEstimate} from '../../estimate/storage.js'
 import {exceptMatcher} from '../../file/guests-of.js'
-import {draftOf} from '../../hosts/proxmox.js'
+import type {JobCoverage} from '../../hosts/job-coverage.js'
+import {draftOf, needsOwnBackup} from '../../hosts/proxmox.js'
 
 /** The facts about the cluster that the setup wizard needs. */
 export interface ClusterFacts {
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
+  readonly coverage?: JobCoverage | undefined
   /** The Proxmox storage that the setup wizard suggests for backups. */
   readonly best?: string | undefined
   /** The space that the backups of each guest need. */
@@ -33,7 +35,7 @@ export function spaceFor(cluster: ClusterFacts, storage: string | undefined, exc
   const isExcluded = exceptMatcher([...except])
   const services = draft.services.flatMap((service) => {
     const guest = cluster.guests.find(({vmid}) => vmid === service.vmid)!
-    if (isExcluded(guest)) return []
+    if (isExcluded(guest) || !needsOwnBackup(service)) return []
     const estimate = cluster.estimates.find((found) => found.service === service.name)
     const place = {storage: service.storage ?? draft.storage ?? '', node: guest.node}
     return {name: service.name, placed: estimate === undefined ? [] : [{...estimate, place}]}

@@ -7,7 +7,6 @@ import {until} from '../../../domain/time/until.js'
 import type {Autopilot} from '../../autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../dashboard/access/login-codes.js'
 import type {ServiceResult} from '../../jobs/backup.js'
-import type {AutopilotSettings} from '../../settings/settings.js'
 import {dashboardLogin} from '../access/login-link.js'
 import {programFor} from '../deploy/container-plan.js'
 import {hasSystemd} from '../install.js'
@@ -25,6 +24,8 @@ export interface StartPlan {
 export interface Setup {
   readonly command: BaseCommand
   readonly autopilot: Autopilot
+  /** The services of the first backup: empty for all, and undefined if there is nothing to back up. */
+  readonly backupArgs: readonly string[] | undefined
   /** The flags that select the config file, passed to the follow-up commands that `autopilot init` runs. */
   readonly fileArgs: readonly string[]
   /** The flags that select the config file, as text to append to suggested commands. */
@@ -42,7 +43,7 @@ export interface Proof {
 
 /** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */
 export async function askStartPlan(
-  {autopilot, command}: Setup,
+  {autopilot, backupArgs, command}: Setup,
   given: {readonly daemon: StartPlan['daemon']; readonly firstBackup: boolean | undefined},
 ): Promise<StartPlan> {
   const {askQuestions} = await import('../../../cli/terminal/questions.js')
@@ -71,7 +72,7 @@ export async function askStartPlan(
       {
         key: '?backup',
         ask: 'Make the first backup now?',
-        when: () => given.firstBackup === undefined && hasServices(autopilot.settings),
+        when: () => given.firstBackup === undefined && backupArgs !== undefined,
         choices: () => [
           {value: 'now', text: 'Now', details: 'large VMs can take hours; you can interrupt it and resume later'},
           {value: '', text: 'Later'},
@@ -88,14 +89,6 @@ export async function askStartPlan(
 }
 
 /**
- * True if the config file has anything to back up. `guests: all` counts even if the guest list has not been fetched
- * yet.
- */
-export function hasServices({guests, services}: AutopilotSettings): boolean {
-  return guests !== undefined || services.some(({backup}) => backup)
-}
-
-/**
  * Makes the first backup, and deploys or installs the daemon. A daemon that runs in the foreground is left for the
  * caller to start, because it would keep this function from returning.
  */
@@ -106,7 +99,7 @@ export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPla
   if (daemon === 'deploy') proofs.push(await deploy(setup))
   // Start a daemon on this machine only after the first backup, so that the two do not work on the same services at
   // once.
-  if (firstBackup && hasServices(setup.autopilot.settings)) proofs.push(await backUp(setup))
+  if (firstBackup && setup.backupArgs !== undefined) proofs.push(await backUp(setup, setup.backupArgs))
   if (daemon === 'install') proofs.push(await install(setup))
   return {
     fields: Object.assign({}, ...proofs.map(({fields}) => fields)),
@@ -115,16 +108,16 @@ export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPla
   }
 }
 
-async function backUp(setup: Setup): Promise<Proof> {
+async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
   const {state, timing} = setup.autopilot
   const start = timing.now()
-  const isOk = (await runStep(setup, 'backup:run')) === 0
+  const isOk = (await runStep(setup, 'backup:run', ...names)) === 0
   const results = state
     .backupAttempts(start)
     .map(({service}) => state.lastStep(service, 'backup')?.result as ServiceResult | undefined)
   const outcome = isOk
     ? backupOutcome(results.filter((result) => result !== undefined))
-    : `failed, see above. To try again: homelab autopilot backup run${setup.fileWords}`
+    : `failed, see above. To try again: homelab autopilot backup ${['run', ...names].join(' ')}${setup.fileWords}`
   return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [`first backup: ${outcome}`], isOk}
 }
 

@@ -227,6 +227,19 @@ describe('alerts', () => {
     expect(weeklySummary(lab.autopilot).body).to.contain('Backed up: 0 of 2 services.')
   })
 
+  it('the weekly summary counts the guests that booted in the last month', async () => {
+    const names = ['db', 'git', 'nas']
+    lab.configure({services: names.map((name) => ({...serviceNamed(name), restoreTest: {priority: 'normal'}}))})
+    for (const name of names) Object.assign(lab.source(name), {sandbox: {}})
+    lab.state.addRun('test', 'restore-test', ['db', 'nas'], lab.settings.file)
+    for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
+    lab.state.endStep('test', 'db', 'ok', {seconds: 1})
+    lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})
+    expect(weeklySummary(lab.autopilot).body).to.contain('in the last month: 1 of 3 guests. Not testable: nas.')
+    lab.clock.advance(32 * DAY_MS)
+    expect(weeklySummary(lab.autopilot).body).to.contain('in the last month: 0 of 3 guests.')
+  })
+
   it('a scheduled restore test skips services that have no backup yet', async () => {
     const tested = (name: string) => ({...serviceNamed(name), restoreTest: {priority: 'normal'}}) as const
     const plannedTests = (): string[][] => {

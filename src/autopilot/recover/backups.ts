@@ -1,14 +1,19 @@
 import fs from 'node:fs'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {isSameGuest} from '../../domain/guest/identity.js'
 import {shellLine} from '../../domain/text/shell-words.js'
+import {BackupRepository} from '../../repositories/storage/backups.js'
+import {BackupInventoryService} from '../../services/backup/find.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {Finding} from '../catalog/records.js'
 import {isNewer, isUnauthenticated, selectBackup, shortBackupId, UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isProxmoxStorage} from '../destinations/proxmox-storage/volumes.js'
 import {listBackups} from '../jobs/backups.js'
+import type {BundledGuest} from '../recovery/bundle.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf, type Target} from '../settings/target.js'
 
@@ -30,8 +35,8 @@ export interface FoundBackups {
 interface Search {
   /** True to ignore the primary destination, as if it were lost. */
   readonly skipsPrimary?: boolean
-  /** The guest's VMID according to the signed recovery bundle. */
-  readonly vmid: number | undefined
+  /** The service's guest according to the signed recovery bundle. */
+  readonly guest: BundledGuest | undefined
 }
 
 /**
@@ -42,9 +47,10 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {skipsPrimary = false, vmid}: Search,
+  {skipsPrimary = false, guest}: Search,
 ): Async<FoundBackups> {
   const {catalog, installation, settings, timing} = autopilot
+  const {backup: stored, vmid} = guest ?? {}
   // Unsigned backups are accepted in two cases: the user has agreed to recover without a signing key, or the backup is
   // on a Proxmox storage, which stores no signatures.
   const hasKey = fs.existsSync(installation.keyFile ?? '')
@@ -61,7 +67,14 @@ export function findBackups(
       for (const backup of listed.unwrapOr([])) if (isUnauthenticated(backup)) unsigned.add(backup)
     }
 
-    const newest = selectBackup(found, {}, timing.now())
+    // The search of all Proxmox storages covers more than the configured destinations.
+    if (stored !== undefined && !found.some(({id}) => id === stored.id)) found.push(stored)
+    let newest = selectBackup(found, {}, timing.now())
+    while (newest !== undefined && guest !== undefined && (await hasOtherIdentity(autopilot, newest, guest))) {
+      found.splice(found.indexOf(newest), 1)
+      newest = selectBackup(found, {}, timing.now())
+    }
+
     if (newest === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
     if (unsigned.has(newest)) {
       const hint = `To restore it anyway: ${restoreCommand(service.name, newest.id)}`
@@ -97,6 +110,20 @@ function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined
     isUnauthenticated(backup) &&
     parseBackupVolume(backup.id)?.vmid !== vmid
   )
+}
+
+/** True if a backup on a Proxmox storage is of another guest with the same VMID, such as one of another cluster. */
+async function hasOtherIdentity(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
+  const isProven = !isUnauthenticated(backup) || backup.id === guest.backup?.id
+  if (isProven || guest.savedConfig === '' || parseBackupVolume(backup.id) === undefined) return false
+  const saved = await new ResultAsync(autopilot.cluster()).andThen((pve) =>
+    pve
+      .service(BackupInventoryService)
+      .find(backup.id)
+      .andThen(({node, volume}) => pve.repository(BackupRepository).config(node, volume)),
+  )
+  if (saved.isErr() || saved.value === guest.savedConfig) return false
+  return !isSameGuest(guest.type, parseSavedConfig(guest.savedConfig).values, parseSavedConfig(saved.value).values)
 }
 
 /**

@@ -32,13 +32,14 @@ export function planWithGuests(
   services: readonly Wanted[],
   map: readonly string[],
 ): Async<ClusterPlan> {
-  const wanted = bundle.guests.flatMap(({node, savedConfig, service, type, vmid}) => {
+  const wanted = bundle.guests.flatMap(({discovery, node, savedConfig, service, type, vmid}) => {
     const found = services.find(({name}) => name === service)
     if (found === undefined) return []
+    const staysStopped = discovery?.doubt !== undefined
     return {
       service,
       backup: found.backup,
-      saved: {vmid, type, node, savedConfig, ...defined({bytes: found.backup?.sizeBytes})},
+      saved: {vmid, type, node, savedConfig, staysStopped, ...defined({bytes: found.backup?.sizeBytes})},
     }
   })
   const ssh = cachedShell(nodeShell(autopilot))

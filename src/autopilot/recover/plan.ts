@@ -6,7 +6,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import {backupWarnings, type Backup} from '../catalog/selection.js'
 import {OTHER_FILE} from '../jobs/scan.js'
-import type {Bundle} from '../recovery/bundle.js'
+import type {Bundle, BundledGuest} from '../recovery/bundle.js'
 import {leftOutText} from '../settings/component.js'
 import {inDependencyOrder} from '../settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
@@ -18,7 +18,7 @@ import {kindOf} from '../services/list.js'
 import {hasIntactGuest, surveyHost} from './hosts.js'
 import {recoveredHost} from './ownership.js'
 import {restoredWithGuest, earlierRestore, hasSameCutoff} from './records.js'
-import {missingStorages} from './storages.js'
+import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 
 export interface Planning {
@@ -52,7 +52,11 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
   return safeTry(async function* () {
     const selected = yield* selectServices(autopilot.settings, bundle, request.only)
     const hasGuests = selected.some((service) => isInCluster(service))
-    const hasCluster = hasGuests || (request.only.length === 0 && bundle.exportFiles.size > 0)
+    const isWhole = request.only.length === 0
+    const hasExport = bundle.exportFiles.size > 0
+    const {unsearched = [], warnings = []} = bundle
+    const mayLackGuests = isWhole && !hasExport && unsearched.length > 0
+    const hasCluster = hasGuests || mayLackGuests || (isWhole && hasExport)
     const pve = hasCluster ? yield* await autopilot.cluster() : undefined
     const added = pve === undefined ? [] : yield* missingStorages(pve, bundle)
 
@@ -60,7 +64,8 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
     const candidates: Candidate[] = []
     for (const service of selected) candidates.push({service, found: await chooseFor(planning, service, manual)})
     const isAvailable = ({found, service}: Candidate): boolean =>
-      found.isOk() || (isInCluster(service) && added.length > 0)
+      found.isOk() ||
+      (isInCluster(service) && added.length > 0 && guestOf(bundle, service.name)?.discovery === undefined)
     const available = candidates
       .filter((candidate) => isAvailable(candidate))
       .map(({found, service}) => ({name: service.name, backup: found.unwrapOr(undefined)}))
@@ -82,12 +87,40 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
       bundle: {time: new Date(bundle.time).toISOString(), destination: bundle.destination},
       hasCluster,
       services: inStartOrder(services, autopilot.settings),
+      deleted: isWhole ? deletedGuests(bundle, selected) : [],
+      unsearched: mayLackGuests ? unsearched : [],
       mapping: cluster?.mapping ?? [],
       problems: cluster?.problems ?? [],
-      warnings: cluster?.warnings ?? [],
+      warnings: [
+        ...missingSecrets(added),
+        ...(mayLackGuests ? [] : unsearched),
+        ...warnings,
+        ...(cluster?.warnings ?? []),
+      ],
       manual: [...manual, ...(cluster?.manual ?? []).filter((note) => !isAdded(note))],
     })
   })
+}
+
+/** True if a recovery may restore guests. A name in `--only` that the config lacks may be a guest on a storage. */
+export function involvesGuests(settings: AutopilotSettings, {only}: RecoveryRequest): boolean {
+  if (!settings.monitoring.cluster) return false
+  const others = new Set(settings.services.filter((service) => !isInCluster(service)).map(({name}) => name))
+  return only.length === 0 || inDependencyOrder(only, dependencies(settings)).some((name) => !others.has(name))
+}
+
+function guestOf({guests}: Bundle, name: string): BundledGuest | undefined {
+  return guests.find(({service}) => service === name)
+}
+
+function deletedGuests({guests}: Bundle, selected: readonly ServiceSettings[]): Note[] {
+  return guests
+    .filter(({discovery, service}) => discovery?.deleted === 'yes' && !selected.some(({name}) => name === service))
+    .map(({backup, service, vmid}) => ({
+      subject: service,
+      message: `VMID ${vmid}, ${backup === undefined ? 'no usable backup' : `last backup ${backup.id}`}`,
+      hint: `To restore it, run this command again with --only ${service}`,
+    }))
 }
 
 /**
@@ -96,11 +129,13 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
  */
 function selectServices(
   settings: AutopilotSettings,
-  {deployment, guests}: Bundle,
+  bundle: Bundle,
   only: readonly string[],
 ): Result<ServiceSettings[], Failure> {
-  const deployed = guests.find(({vmid}) => vmid === deployment?.vmid)?.service
-  const stored = settings.services.filter(({backup, name}) => backup && name !== deployed)
+  const deployed = bundle.guests.find(({vmid}) => vmid === bundle.deployment?.vmid)?.service
+  const stored = settings.services.filter(
+    ({backup, name}) => (backup || guestOf(bundle, name) !== undefined) && name !== deployed,
+  )
   const names = stored.map(({name}) => name)
   const unknown = only.find((name) => !names.includes(name))
   if (unknown !== undefined) {
@@ -108,7 +143,8 @@ function selectServices(
     return fail('not-found', `--only: "${unknown}" is not a service with backups`, {hint})
   }
 
-  const wanted = inDependencyOrder(only.length === 0 ? names : only, dependencies(settings))
+  const existing = names.filter((name) => guestOf(bundle, name)?.discovery?.deleted !== 'yes')
+  const wanted = inDependencyOrder(only.length === 0 ? existing : only, dependencies(settings))
   return ok(stored.filter(({name}) => wanted.includes(name)))
 }
 
@@ -122,9 +158,17 @@ async function chooseFor(
   manual: Note[],
 ): Promise<Result<Backup, Failure>> {
   const subject = service.name
+  const guest = guestOf(bundle, subject)
+  if (guest?.discovery?.problem !== undefined) {
+    const hint = `To list its backups: homelab proxmox backup list ${guest.vmid}`
+    return fail('check-failed', guest.discovery.problem, {hint})
+  }
+
+  // The decision to start a discovered guest rests on the configuration in this backup, so no other may be used.
+  if (guest?.discovery !== undefined && guest.backup !== undefined) return ok(guest.backup)
   const found = await findBackups(autopilot, service, {
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
-    vmid: bundle.guests.find((guest) => guest.service === subject)?.vmid,
+    guest,
   })
   if (found.isErr()) {
     const commands = isInCluster(service) ? bundle.storages.flatMap(({command}) => command ?? []) : []
@@ -173,11 +217,14 @@ function planGuest(
   restoreRun: string | undefined,
 ): PlannedService {
   const {name} = service
-  const saved = bundle.guests.find((guest) => guest.service === name)
+  const saved = guestOf(bundle, name)
   const placed = cluster?.guests.find(({vmid}) => vmid === saved?.vmid)
   if (saved === undefined || placed === undefined) {
     const hint = `To restore it: homelab autopilot backup restore ${name}`
-    return blocked(service, {message: 'this guest is not listed in the recovery bundle (config backup)', hint})
+    return blocked(service, {
+      message: 'this guest is neither on a storage of this cluster nor in the recovery bundle (config backup)',
+      hint,
+    })
   }
 
   const guest = {...placed, wasRunning: saved.wasRunning}
@@ -186,7 +233,7 @@ function planGuest(
     kind: 'guest',
     action: 'restore',
     guest,
-    ...defined({backup: found.unwrapOr(undefined)}),
+    ...defined({backup: found.unwrapOr(undefined), discovery: saved.discovery}),
   } as const
   // Resume an interrupted restore even if its VMID seems to belong to an unknown guest. A half-restored guest has no
   // configuration by which to recognize it.

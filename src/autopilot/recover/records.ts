@@ -35,7 +35,7 @@ export function unfinishedRecovery(state: AutopilotState): string | undefined {
 export function recoveryArguments(state: AutopilotState, run: string): string[] {
   const {before, fingerprints = [], map, only, source, trusted = []} = recordedPlan(state, run)!.request
   return [
-    'kit' in source ? `--kit=${source.kit}` : `--from=${source.from}`,
+    ...Object.entries(source).map(([flag, value]) => `--${flag}=${value}`),
     ...map.map((entry) => `--map=${entry}`),
     ...only.map((service) => `--only=${service}`),
     ...(before === undefined ? [] : [`--before=${before}`]),

@@ -1,4 +1,5 @@
 import {defined} from '../../domain/defined.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
 import {restoreCommand} from './backups.js'
 import type {NameMapping, Note} from './cluster/types.js'
@@ -20,6 +21,7 @@ export interface ServiceReport {
    * health checks.
    */
   readonly kept?: true
+  readonly deleted?: 'probably' | 'yes'
   readonly vmid?: number
   readonly node?: string
   readonly backupTime?: string
@@ -41,6 +43,10 @@ export interface RecoveryReport {
     readonly status: 'failed' | 'ok' | 'open'
     readonly message?: string
   }[]
+  /** The guests that were not restored, because they were deleted before the disaster. */
+  readonly deleted: readonly Note[]
+  /** The storages that may hold guests which the recovery could not find. */
+  readonly unsearched: readonly Note[]
   readonly mapping: readonly NameMapping[]
   readonly warnings: readonly Note[]
   readonly manual: readonly Note[]
@@ -50,6 +56,7 @@ export interface RecoveryReport {
 export function recoveryReport(autopilot: Autopilot, run: string): RecoveryReport {
   const {state} = autopilot
   const plan = currentPlan(state, run)
+  const {deleted = [], unsearched = []} = plan
   const recorded = state.steps(run)
   const services = plan.services.map((planned) => serviceReport(autopilot, run, planned))
   const steps = recorded
@@ -62,9 +69,11 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
   const notes = [...plan.manual, ...recorded.flatMap(({service}) => resultOf(state, run, service).manual ?? [])]
   const isBack = services.every(({status}) => status === 'healthy' || status === 'unchecked')
   return {
-    ok: isBack && steps.every(({status}) => status === 'ok'),
+    ok: isBack && unsearched.length === 0 && steps.every(({status}) => status === 'ok'),
     services,
     steps,
+    deleted,
+    unsearched,
     mapping: plan.mapping,
     warnings: plan.warnings,
     manual: [...new Map(notes.map((note) => [`${note.subject}: ${note.message}`, note])).values()],
@@ -72,7 +81,7 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
 }
 
 function serviceReport({state, timing}: Autopilot, run: string, planned: PlannedService): ServiceReport {
-  const {backup, guest, kind, name} = planned
+  const {backup, discovery, guest, kind, name} = planned
   const restore = state.step(run, restoreStep(name))?.outcome
   const restored = resultOf(state, run, restoreStep(name))
   if (restore === 'failed')
@@ -81,6 +90,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
 
   const {backupTime} = restored
   const back = defined({
+    deleted: discovery?.deleted,
     vmid: guest?.vmid,
     node: guest?.node,
     backupTime: backupTime === undefined ? undefined : new Date(backupTime).toISOString(),
@@ -93,6 +103,11 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
   const text = backupTime === undefined ? `${restored.message}; ${message}` : message
   if (restored.isKept !== true) return {service: name, status, ...back, ...defined({message: text, hint})}
-  const restoreHint = `To replace it with its backup: ${restoreCommand(name, backup?.id)}`
+  // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
+  const command =
+    discovery === undefined || backup === undefined
+      ? restoreCommand(name, backup?.id)
+      : `homelab proxmox backup restore ${shellWord(backup.id)} --in-place`
+  const restoreHint = `To replace it with its backup: ${command}`
   return {service: name, status, kept: true, ...back, ...defined({message: text}), hint: restoreHint}
 }

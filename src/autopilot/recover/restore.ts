@@ -49,7 +49,8 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
   return safeTry(async function* () {
     if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
     if (action === 'keep') return ok(KEPT)
-    const backup = planned.backup ?? (yield* findBackups(autopilot, service, {vmid: planned.guest?.vmid})).newest
+    const guest = work.bundle.guests.find((bundled) => bundled.service === name)
+    const backup = planned.backup ?? (yield* findBackups(autopilot, service, {guest})).newest
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'

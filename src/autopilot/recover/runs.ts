@@ -16,7 +16,6 @@ import {planWithGuests} from './guests.js'
 import {currentPlan, recordedPlan, unfinishedRecovery} from './records.js'
 import {restoreService} from './restore.js'
 import {checkDependencies, startService} from './start.js'
-import {addStorages} from './storages.js'
 import {restoreStep, startStep, STEPS, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 
 const SETTINGS_MS = 1_800_000
@@ -148,7 +147,7 @@ function stepsOf({hasCluster, services}: RecoveryPlan): string[] {
 function restoreSettings(autopilot: Autopilot, run: string, step: string, options: RecoveryOptions): Async<StepResult> {
   const {installation, state} = autopilot
   const {bundle} = options
-  const {mapping: proposed, request, services} = recordedPlan(state, run)!
+  const {request, services} = recordedPlan(state, run)!
   const placed = services.filter(({guest}) => guest !== undefined)
   const replan = () => planWithGuests(autopilot.fresh(), bundle, placed, request.map)
   const apply = (desired: readonly Desired[]) =>
@@ -166,11 +165,10 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
       return ok<StepResult>({...applied, manual: [...manual, ...applied.manual]})
     }
 
-    const unadded = yield* addStorages(yield* await autopilot.cluster(), bundle, proposed)
     const applied = yield* apply((yield* replan()).before)
     // Plan the restore of the guests again. The cluster's storages have just been restored, so the new plan can check
     // which storages are available and what they contain.
     const {guests, manual, mapping} = yield* replan()
-    return ok<StepResult>({...applied, guests, mapping, manual: [...unadded, ...applied.manual, ...manual]})
+    return ok<StepResult>({...applied, guests, mapping, manual: [...applied.manual, ...manual]})
   })
 }

@@ -13,6 +13,7 @@ import {recordFirstStart} from './ownership.js'
 import {dependsOn} from './plan.js'
 import {resultOf} from './records.js'
 import type {ServiceWork} from './restore.js'
+import {stoppedText} from './stored-guests.js'
 import {restoreStep, type StepResult} from './types.js'
 
 /** How long a recovered service may take to start, in ms. The same limit then applies to passing its health checks. */
@@ -31,6 +32,8 @@ export function startService(work: ServiceWork): Async<StepResult> {
   return safeTry(async function* () {
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
       return fail('refused', 'the service was not started, because it was not restored')
+    if (guest?.wasRunning === false && planned.discovery !== undefined)
+      return ok({message: isKept(work) ? 'no health check ran' : stoppedText(planned.discovery)})
     if (guest?.wasRunning === false)
       return ok({
         message: isKept(work)

@@ -27,12 +27,31 @@ export function missingStorages(pve: Pve, {storages}: Bundle): Async<BackupStora
     .map((present) => storages.filter(({storage}) => !present.some((other) => other.storage === storage)))
 }
 
+/** Returns a warning for each password or encryption key that is needed to add a Proxmox Backup Server, but unknown. */
+export function missingSecrets(storages: readonly BackupStorage[]): Note[] {
+  return storages.flatMap(({command, encryptionKey, keyFingerprint, password, storage, type}) => {
+    const note = (secret: string, flag: string): Note => ({
+      subject: `storage ${storage}`,
+      message: `its ${secret} is in neither the recovery kit nor the bundle, so its backups cannot be read`,
+      hint: `Add the storage yourself, with the flag ${flag}: ${command}`,
+    })
+    const notes: Note[] = []
+    if (type === 'pbs' && password === undefined) notes.push(note('password', '--password-stdin'))
+    if (keyFingerprint !== undefined && encryptionKey === undefined)
+      notes.push(note('encryption key', '--encryption-key-file FILE'))
+    return notes
+  })
+}
+
 /** Adds the missing storages with their passwords and keys, which the cluster export lacks. Returns a note for each failure. */
 export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapping[]): Async<Note[]> {
   return safeTry(async function* () {
     const notes: Note[] = []
     const {saved} = yield* readSaved(bundle.exportFiles)
-    for (const {encryptionKey, options, password, storage, type} of yield* missingStorages(pve, bundle)) {
+    for (const missing of yield* missingStorages(pve, bundle)) {
+      // Without its key, the storage would accept new backups and store them unencrypted.
+      if (missing.keyFingerprint !== undefined && missing.encryptionKey === undefined) continue
+      const {encryptionKey, options, password, storage, type} = missing
       const settings = settingsOf(saved, 'storage', storage)
       const nodes = newNodes(settings, mapping)
       const add = (exported: Record<string, string>) =>

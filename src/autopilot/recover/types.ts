@@ -1,9 +1,16 @@
 import type {Backup} from '../catalog/selection.js'
+import type {Discovery} from '../recovery/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
+
+/**
+ * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
+ * name from the config file, a folder, or a restic repository.
+ */
+export type RecoverySource = {readonly kit: string} | {readonly storage: string} | {readonly from: string}
 
 /** The command-line flags of a recovery. Running it again with the same flags resumes an interrupted recovery. */
 export interface RecoveryRequest {
-  readonly source: {readonly kit: string} | {readonly from: string}
+  readonly source: RecoverySource
   readonly map: readonly string[]
   readonly only: readonly string[]
   /** After a break-in, only backups made before this time are restored. In ISO 8601. */
@@ -31,6 +38,7 @@ export interface PlannedService {
    */
   readonly backup?: Backup
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
+  readonly discovery?: Discovery
   /**
    * Set if the service's files must be restored after the guests have started, because its host or a dependency may be
    * one of those guests.
@@ -53,6 +61,10 @@ export interface RecoveryPlan {
   readonly hasCluster: boolean
   /** The services, in the order in which they are started. */
   readonly services: readonly PlannedService[]
+  /** The guests that were deleted before the disaster. They are restored only if `--only` names them. */
+  readonly deleted?: readonly Note[]
+  /** Storages that could not be searched, although no bundle lists their guests. The recovery is then incomplete. */
+  readonly unsearched?: readonly Note[]
   readonly mapping: readonly NameMapping[]
   /** Problems that prevent the recovery from starting. */
   readonly problems: readonly Note[]

@@ -1,17 +1,33 @@
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
+import type {Backup} from '../catalog/selection.js'
+import type {Note} from '../recover/cluster/types.js'
 
-/** A guest that this installation backs up, as recorded in the recovery bundle. */
+/** The facts about a guest that a recovery knows only from its backups on a Proxmox storage. */
+export interface Discovery {
+  /** Whether the guest was deleted before the disaster. Only a cluster export can prove that. */
+  readonly deleted?: 'probably' | 'yes'
+  /** Why the guest must not start until the user has checked it. Completes "It stays stopped, because …". */
+  readonly doubt?: string
+  /** Why the guest cannot be restored. */
+  readonly problem?: string
+}
+
+/** A guest to recover: one that the recovery bundle lists, or one that was found on a Proxmox storage. */
 export interface BundledGuest {
   readonly service: string
   readonly vmid: number
   readonly type: 'lxc' | 'qemu'
-  /** The node that the guest was on. Empty if only the printed recovery kit was available, which does not record it. */
+  /** The node that the guest was on. Empty if it is unknown. */
   readonly node: string
   readonly wasRunning: boolean
   /**
    * The guest's configuration in its newest backup, as `vzdump/extractconfig` prints it. Empty if it could not be read.
    */
   readonly savedConfig: string
+  /** The guest's newest usable backup on any Proxmox storage. Set by `searchStorages`. */
+  readonly backup?: Backup
+  /** Set if the stored recovery bundle does not list the guest. */
+  readonly discovery?: Discovery
 }
 
 /**
@@ -25,6 +41,8 @@ export interface BackupStorage {
   readonly password?: string
   /** The contents of the key file of a Proxmox Backup Server storage. */
   readonly encryptionKey?: string
+  /** Set if the storage encrypts its backups, even if the key is unknown. */
+  readonly keyFingerprint?: string
   /** The command that adds the storage to a new cluster. Set only after the recovery bundle was read. */
   readonly command?: string
 }
@@ -64,6 +82,10 @@ export interface Bundle {
    * notifications.0.token`.
    */
   readonly lacks: readonly string[]
+  /** The storages that may hold more guests. Set by `searchStorages`. */
+  readonly unsearched?: readonly Note[]
+  /** Warnings about the backups on the storages. Set by `searchStorages`. */
+  readonly warnings?: readonly Note[]
   /** The API endpoints and SSH settings of the lost cluster, without credentials. */
   readonly context?: {readonly endpoints: readonly string[]; readonly ssh?: SshSettings}
   /** Set if the autopilot ran in its own container, created by the `autopilot deploy` command. */

@@ -18,9 +18,8 @@ type CachedGuest = BundledGuest & {readonly volume?: string}
 /**
  * Describes the backed-up guests for the recovery bundle. A guest that is missing or on an offline node keeps its last
  * known description, because it is likely to need recovery. Fails if the cluster is unreachable.
- * @param withConfigs also read the guest configuration from each new backup
  */
-export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async<BundledGuest[]> {
+export function bundledGuests(autopilot: Autopilot): Async<BundledGuest[]> {
   const {settings, signal, state} = autopilot
   const services = settings.services.filter((service) => service.backup && isInCluster(service))
   if (services.length === 0) return okAsync([])
@@ -42,7 +41,7 @@ export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async
       }
 
       if (known === undefined) return undefined
-      const newest = withConfigs ? newestIntact(autopilot, primaryTarget(settings, service))?.id : undefined
+      const newest = newestIntact(autopilot, primaryTarget(settings, service))?.id
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)
         // Mask the cloud-init password hash in the saved guest configuration, because it is a secret. A restore gets
@@ -51,7 +50,7 @@ export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async
           known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
       }
 
-      if (withConfigs && JSON.stringify(known) !== JSON.stringify(before)) state.setRootId(key, JSON.stringify(known))
+      if (JSON.stringify(known) !== JSON.stringify(before)) state.setRootId(key, JSON.stringify(known))
       const {volume: _, ...described} = known
       return described
     }

@@ -29,7 +29,7 @@ const OPTIONS = [
  * Returns the Proxmox network storages that hold backups. The result has the fingerprints of their encryption keys, but
  * no secrets. Fails if the cluster cannot be reached.
  */
-export function backupStorages(autopilot: Autopilot): Async<ServerStorage[]> {
+export function backupStorages(autopilot: Autopilot): Async<BackupStorage[]> {
   return new ResultAsync(autopilot.cluster())
     .andThen((pve) => pve.repository(StorageRepository).list())
     .map((all) =>
@@ -47,20 +47,16 @@ export function backupStorages(autopilot: Autopilot): Async<ServerStorage[]> {
     )
 }
 
-export interface ServerStorage extends BackupStorage {
-  readonly keyFingerprint?: string
-}
-
 /**
  * Adds the passwords and keys of Proxmox Backup Server storages, which can be read only over SSH. `missing` lists those
  * that could not be read.
  */
 export async function withStorageSecrets(
   autopilot: Autopilot,
-  storages: readonly ServerStorage[],
-): Promise<{readonly storages: ServerStorage[]; readonly missing: string[]}> {
+  storages: readonly BackupStorage[],
+): Promise<{readonly storages: BackupStorage[]; readonly missing: string[]}> {
   const pve = (await autopilot.cluster()).unwrapOr(undefined)
-  const completed: ServerStorage[] = []
+  const completed: BackupStorage[] = []
   const missing: string[] = []
   for (const storage of storages) {
     const read = async (end: 'enc' | 'pw', passwordOrKey: string): Promise<string | undefined> => {

@@ -3,21 +3,26 @@ import {isDeepStrictEqual} from 'node:util'
 import {Flags} from '@oclif/core'
 
 import type {Autopilot} from '../../autopilot/autopilot.js'
+import type {Cutoff} from '../../autopilot/catalog/destination.js'
 import {runFlags} from '../../autopilot/cli/command.js'
 import {datedId} from '../../autopilot/cli/held-backups.js'
 import {RecoveryCommand} from '../../autopilot/cli/recover/command.js'
 import {BREAK_IN_NOTE, checkTrusted, cutoffFlags, cutoffOf} from '../../autopilot/cli/recover/cutoff.js'
-import {openRecovery} from '../../autopilot/cli/recover/open.js'
+import {addStoredGuests, openRecovery, type OpenedRecovery} from '../../autopilot/cli/recover/open.js'
 import {withCutoff} from '../../autopilot/cli/recover/read-bundle.js'
 import {planText} from '../../autopilot/cli/recover/text.js'
 import {isoTime} from '../../autopilot/destinations/restic/server/signs.js'
 import {rememberRecoveryFile} from '../../autopilot/file/load.js'
 import type {HeldBackup} from '../../autopilot/recover/backups.js'
-import {planRecovery} from '../../autopilot/recover/plan.js'
+import {planWithGuests} from '../../autopilot/recover/guests.js'
+import {involvesGuests, planRecovery} from '../../autopilot/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/recover/runs.js'
-import type {RecoveryRequest} from '../../autopilot/recover/types.js'
-import {confirm} from '../../cli/change.js'
+import {searchStorages} from '../../autopilot/recover/search.js'
+import {addStorages, missingStorages} from '../../autopilot/recover/storages.js'
+import type {RecoveryRequest, RecoverySource} from '../../autopilot/recover/types.js'
+import type {Bundle} from '../../autopilot/recovery/bundle.js'
+import {confirm, type ChangeFlags} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 
@@ -25,11 +30,13 @@ export default class AutopilotRecover extends RecoveryCommand {
   static override summary = 'Rebuild your homelab from its backups.'
   static override description = [
     'Shows one plan, and then restores the cluster settings, the guests, the files and the Docker services to the cluster of the current context. The services are started in the order of `depends_on`, and the autopilot config file is installed last. A recovery never overwrites an existing guest or a folder with other data.',
+    'The plan offers every guest that has a backup on a storage of the cluster, whoever made it. Guests that were deleted before the disaster are marked, and never started. `--storage` needs no recovery kit and no config file.',
     'After a break-in, use `--before`. The recovery then uses only backups that arrived before that time, from the chosen destination and from immutable ones, and does not install the old signing key.',
     'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service is recovered. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --dry-run',
+    '<%= config.bin %> <%= command.id %> --storage pbs',
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --map storage:local-lvm=local-zfs',
     '<%= config.bin %> <%= command.id %> --from /mnt/usb/backups --only nextcloud',
     '<%= config.bin %> <%= command.id %> --from /mnt/usb/backups --before 2026-01-31T18:00',
@@ -40,6 +47,12 @@ export default class AutopilotRecover extends RecoveryCommand {
       'Recover from this destination instead of a kit: its name in the config file, a folder or a restic repository.',
       'DESTINATION',
     ),
+    storage: Flags.string({
+      description:
+        'Recover only the guests on this Proxmox storage, without a kit. Add the storage to the cluster first.',
+      exclusive: ['from', 'kit'],
+      helpValue: 'STORAGE',
+    }),
     map: textsFlag('Replace a storage, bridge or node, e.g. storage:local-lvm=local-zfs.', 'KIND:FROM=TO'),
     only: textsFlag('Recover only these services and the services that they depend on.', 'SERVICE'),
     ...cutoffFlags,
@@ -59,11 +72,19 @@ export default class AutopilotRecover extends RecoveryCommand {
       ...(cutoff && {before: isoTime(cutoff.time), fingerprints: cutoff.fingerprints, trusted: cutoff.trusted}),
     }
     if (cutoff === undefined) this.note(BREAK_IN_NOTE)
-    const opened = await this.unwrap(openRecovery({...this.recoveryHost(), cutoff}, request.source))
-    const settings = await this.unwrap(this.load({file: opened.configFile}))
-    this.unwrap(checkTrusted(settings, cutoff))
-    const withGuests = cutoff && {...cutoff, guests: opened.bundle.guests}
-    const autopilot = withCutoff(await this.openWith(settings, 'read'), withGuests, opened.destination)
+    let opened = await this.unwrap(openRecovery({...this.recoveryHost(), cutoff}, request.source))
+    let autopilot = await this.#open(opened, cutoff)
+    const unfinished = this.#unfinished(autopilot)
+    const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
+    const continues = unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)
+    if (involvesGuests(autopilot.settings, request)) {
+      if (!continues && !flags['dry-run']) await this.#addStorages(autopilot, opened.bundle, request, flags)
+      const bundle = await this.unwrap(searchStorages(autopilot.fresh(), opened.bundle, flags.storage))
+      this.unwrap(addStoredGuests(this.recoveryHost(), autopilot.settings, bundle))
+      opened = {...opened, bundle}
+      autopilot = await this.#open(opened, cutoff)
+    }
+
     const carryOut = async (run: string): Promise<object> => {
       const report = await this.carryOut(autopilot, opened, run)
       // Always ask before starting the new autopilot, because only the user knows that the old one has stopped. After a
@@ -71,9 +92,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       if (!flags.yes && cutoff === undefined) await this.offerStart(autopilot, opened, run, report)
       return report
     }
-    const unfinished = this.#unfinished(autopilot)
-    const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
-    if (unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)) {
+    if (continues) {
       this.note(`continuing the recovery ${unfinished}`)
       return flags['dry-run'] ? this.showPlan(recorded) : carryOut(unfinished)
     }
@@ -97,17 +116,34 @@ export default class AutopilotRecover extends RecoveryCommand {
     return carryOut(autopilot.part(RecoveryRuns).record(plan))
   }
 
-  #source({
-    from,
-    kit,
-  }: {
-    readonly from?: string | undefined
-    readonly kit?: string | undefined
-  }): RecoveryRequest['source'] {
+  async #open({bundle, configFile, destination}: OpenedRecovery, cutoff: Cutoff | undefined): Promise<Autopilot> {
+    const settings = await this.unwrap(this.load({file: configFile}))
+    this.unwrap(checkTrusted(settings, cutoff))
+    const withGuests = cutoff && {...cutoff, guests: bundle.guests}
+    return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
+  }
+
+  /** Adds the backup storages before the plan is made, because their contents decide which guests it offers. */
+  async #addStorages(autopilot: Autopilot, bundle: Bundle, {map}: RecoveryRequest, flags: ChangeFlags): Promise<void> {
+    const pve = this.unwrap(await autopilot.cluster())
+    const missing = await this.unwrap(missingStorages(pve, bundle))
+    if (missing.length === 0) return
+    const nodeMap = map.filter((entry) => entry.startsWith('node:'))
+    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
+    const names = missing.map(({storage}) => storage).join(', ')
+    await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
+    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
+      await this.warning(`cannot add ${subject}: ${message}`)
+  }
+
+  #source({from, kit, storage}: Partial<Record<'from' | 'kit' | 'storage', string | undefined>>): RecoverySource {
     const {cwd} = this.runtime
+    if (storage !== undefined) return {storage}
     if (kit !== undefined) return {kit: path.resolve(cwd, kit)}
     if (from !== undefined) return {from: /^\.\.?(?:\/|$)/.test(from) ? path.resolve(cwd, from) : from}
-    return this.fail('usage', 'missing backup source for the recovery', {hint: 'Use --kit FILE, or --from DESTINATION'})
+    return this.fail('usage', 'missing backup source for the recovery', {
+      hint: 'Use --kit FILE, --storage STORAGE or --from DESTINATION',
+    })
   }
 
   /** Returns the run ID of an interrupted recovery. Fails with `locked` if another process is still working on it. */

@@ -19,9 +19,17 @@ export function storagesInUse({backups, guest, ownStorage}: GuestFacts, facts: A
 }
 
 /** True if the backup is encrypted, and its storage has a different key or none. */
-export function hasOtherKey({encrypted, keyFingerprint = '', storage}: Backup, facts: AuditFacts): boolean {
-  const options = storageNamed(facts, storage)?.options
-  if (encrypted !== true || options === undefined) return false
+export function hasOtherKey(backup: Backup, facts: AuditFacts): boolean {
+  const options = storageNamed(facts, backup.storage)?.options
+  return options !== undefined && lacksKeyOf(backup, options)
+}
+
+/** Like `hasOtherKey`, for a storage with these options. */
+export function lacksKeyOf(
+  {encrypted, keyFingerprint = ''}: Backup,
+  options: Readonly<Record<string, unknown>>,
+): boolean {
+  if (encrypted !== true) return false
   if (options['encryption-key'] === undefined) return true
   const [current, used] = [String(options['encryption-key']).toLowerCase(), keyFingerprint.toLowerCase()]
   // A fingerprint can be shortened, or be just `1`.

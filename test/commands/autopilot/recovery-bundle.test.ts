@@ -121,7 +121,7 @@ describe('the recovery bundle and the kit', () => {
     await run('recovery-kit --yes --to kit.yaml')
     const kit = readKit(at('kit.yaml'))._unsafeUnwrap()
     expect(kit.config).to.have.keys('homelab-autopilot.yaml')
-    expect(kit.guests?.map(({service}) => service)).to.deep.equal(['dns'])
+    expect(kit).not.to.have.property('guests')
     expect(kit.storages?.map(({storage}) => storage)).to.include('nas')
     expect((await run('drill recover', 5)).stderr).to.contain('no destination holds a recovery bundle')
   })

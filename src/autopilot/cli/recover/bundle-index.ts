@@ -20,13 +20,14 @@ export const configPath = text.check(
   z.refine((file) => file.split('/').every((part) => !/^\.{0,2}$/.test(part) && !/\p{Cc}/u.test(part))),
 )
 export const signingKey = text.check(z.regex(/^[\w-]{43}$/))
-export const guestType = z.enum(['lxc', 'qemu'])
+const guestType = z.enum(['lxc', 'qemu'])
 export const storageSchema = z.object({
   storage: name,
   type: name,
   options: z.record(name, text),
   password: z.optional(text),
   encryptionKey: z.optional(text),
+  keyFingerprint: z.optional(text),
 })
 
 const indexSchema = z.object({

@@ -96,7 +96,7 @@ export function collectBundle(
       version: 1,
       destination: destination.name,
       config: config.files,
-      guests: yield* bundledGuests(autopilot, true),
+      guests: yield* bundledGuests(autopilot),
       storages,
       nodeFiles: withSecrets ? [...nodes.files] : withoutSecrets(nodes.files),
       lacks: [...config.lacks, ...missing, ...nodes.gaps.map(({name}) => `the ${name}`)],

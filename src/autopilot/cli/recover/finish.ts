@@ -8,6 +8,11 @@ import type {Bundle} from '../../recovery/bundle.js'
 import type {OpenedRecovery} from './open.js'
 
 const SUBJECT = 'autopilot'
+const NO_JOBS: Note = {
+  subject: 'backups',
+  message: 'no backups were scheduled for the recovered guests',
+  hint: 'Create your backup jobs again, or run: homelab autopilot init',
+}
 
 /**
  * Installs the recovered config file. Does not start the daemon, because only the user knows whether the previous
@@ -19,7 +24,9 @@ export function installAutopilot(
 ): Result<StepResult, Failure> {
   return opened
     .install((text) => withMapping(text, mapping))
-    .map(({configFile, kept}) => {
+    .map((installed) => {
+      if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
+      const {configFile, kept} = installed
       const command = `homelab autopilot ${startCommand(opened.bundle).join(' ')}`
       const manual: Note[] = [
         ...kept.map((file) => ({

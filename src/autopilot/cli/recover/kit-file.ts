@@ -5,7 +5,7 @@ import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {decodeText} from '../../../domain/text/decode.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
-import {configPath, guestType, signingKey, storageSchema} from './bundle-index.js'
+import {configPath, signingKey, storageSchema} from './bundle-index.js'
 
 const text = z.optional(z.string())
 const name = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
@@ -28,9 +28,8 @@ const kitSchema = z.strictObject({
    * may destroy too. With the config, guests can still be restored from a Proxmox Backup Server.
    */
   config: z.optional(z.record(configPath, z.string())),
-  guests: z.optional(
-    z.array(z.strictObject({service: name, vmid: z.string().check(z.regex(/^\d{3,9}$/)), type: guestType})),
-  ),
+  /** Ignored. Kits that are already printed may list guests, but the storages decide which guests exist. */
+  guests: z.optional(z.unknown()),
 })
 export type KitContent = z.infer<typeof kitSchema>
 

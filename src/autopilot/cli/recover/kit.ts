@@ -11,7 +11,6 @@ import type {Async} from '../../catalog/payload.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
 import {accessTo} from '../../recovery/access.js'
 import {NO_CLUSTER} from '../../recovery/cluster-map.js'
-import {bundledGuests} from '../../recovery/guests.js'
 import {Locations} from '../../recovery/locations.js'
 import {
   printedKits,
@@ -208,15 +207,9 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
     const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
     const access = yield* ResultAsync.combine(encrypted.map((destination) => accessTo(autopilot, destination)))
     const config = Object.fromEntries(files.flatMap(({path, binary, text}) => (binary ? [] : [[path, text]])))
-    const found = await bundledGuests(autopilot, false)
-    const guests = found.unwrapOr([]).map(({service, type, vmid}) => ({service, vmid: String(vmid), type}))
-    const missing = [
-      ...lacks,
-      ...(files.some(({binary}) => binary) ? ['the plugins in plugins.d'] : []),
-      ...(found.isErr() ? [`the list of guests, which could not be read: ${found.error.message}`] : []),
-    ]
-    const sections = {access, ...(lacks.length === 0 && {config}), ...(found.isOk() && {guests})}
-    return ok({content: {config, ...(guests.length > 0 && {guests})}, sections, keys: {}, missing})
+    const missing = [...lacks, ...(files.some(({binary}) => binary) ? ['the plugins in plugins.d'] : [])]
+    const sections = {access, ...(lacks.length === 0 && {config})}
+    return ok({content: {config}, sections, keys: {}, missing})
   })
 }
 
@@ -251,7 +244,10 @@ async function storageDraft(
   const hasGuests =
     !isPrimary && backup?.storage === undefined && guests.every(({name}) => services?.includes(name) ?? true)
   if (backup !== undefined && hasGuests && isEncrypted(backup)) return {...empty, keys, missing}
-  const printed = storages.map(({keyFingerprint: _, ...storage}) => storage)
+  // The fingerprint is worth typing only in place of its key: it tells the recovery that a key is missing.
+  const printed = storages.map(({keyFingerprint, ...storage}) =>
+    storage.encryptionKey === undefined ? {...storage, ...defined({keyFingerprint})} : storage,
+  )
   const hasSecrets = missing.length === 0 && storages.some(({encryptionKey, password}) => encryptionKey ?? password)
   const sections = {storages: listed.value, ...(hasSecrets && {storageSecrets: printed})}
   return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}

@@ -8,6 +8,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {withCleanup, type Async} from '../../catalog/payload.js'
 import {recoveryFolder, SIGNING_KEY} from '../../file/load.js'
+import type {RecoverySource} from '../../recover/types.js'
 import {smallText} from '../../recovery/access.js'
 import type {BackupStorage, Bundle} from '../../recovery/bundle.js'
 import {addCommand} from '../../recovery/storages.js'
@@ -26,13 +27,8 @@ import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from
  * cluster is still empty.
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
+const STORED_GUESTS_FILE = 'services.d/recovered-stored-guests.yaml'
 const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
-
-/**
- * Where a recovery starts: either a recovery kit file or a backup destination. The destination can be a name from the
- * config file, a folder, or a restic repository.
- */
-export type RecoverySource = {readonly kit: string} | {readonly from: string}
 
 export interface Installed {
   /** Path of the installed config file. */
@@ -54,10 +50,11 @@ export interface OpenedRecovery {
   readonly destination?: string | undefined
   /**
    * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. After a
-   * break-in, skips the signing key, because the intruder may have it.
+   * break-in, skips the signing key, because the intruder may have it. Returns undefined if there is no config to
+   * install.
    * @param edit transforms the text of each config file
    */
-  install(edit?: (text: string) => string): Result<Installed, Failure>
+  install(edit?: (text: string) => string): Result<Installed | undefined, Failure>
 }
 
 /**
@@ -69,11 +66,24 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<
   const {environment} = host
   return safeTry(async function* () {
     if ('kit' in source) return openKit(host, yield* readKit(path.resolve(environment.cwd, source.kit)), CHECK_KIT)
+    if ('storage' in source) return openStorage(host, source.storage)
     const existing = await loadConfig(host, host.file)
     const settings = existing.unwrapOr(undefined)
     if (settings !== undefined && destinationsOf(settings).some(({name}) => name === source.from))
       return openNamed(host, settings, source.from)
     return openKit(host, yield* await accessFrom(source.from, host, existing))
+  })
+}
+
+/** Starts a recovery from a Proxmox storage alone, with an empty bundle and a config file that only names the storage. */
+function openStorage(host: RecoveryHost, storage: string): Async<OpenedRecovery> {
+  return safeTry(async function* () {
+    const context = (await currentContext(host.environment, host.context))?.name
+    const folder = workingFolder(host, `storage ${storage} ${context}`)
+    const stored = bundleInKit({config: {[AUTOPILOT_FILE]: JSON.stringify({backup: {storage}, guests: 'all'})}})
+    const bundle = yield* unpackBundle(host, folder, stored, [])
+    const configFile = yield* writeWorkingConfig(host, folder, stored.index.config, bundle)
+    return ok({bundle, configFile, install: () => ok(undefined)})
   })
 }
 
@@ -204,21 +214,14 @@ function readFrom(
 }
 
 /** Builds a recovery bundle from the config files embedded in a recovery kit. */
-function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
+function bundleInKit({config = {}}: KitContent): StoredBundle {
   const index: BundleIndex = {
     version: 1,
     destination: PRIMARY,
     config: Object.entries(config).map(([file, text]) => ({path: file, text})),
-    guests: guests.map(({service, type, vmid}) => ({
-      service,
-      type,
-      vmid: Number(vmid),
-      node: '',
-      wasRunning: true,
-      savedConfig: '',
-    })),
+    guests: [],
     storages: [],
-    lacks: guests.length === 0 ? [] : ['the configuration of the cluster, which a recovery kit does not contain'],
+    lacks: [],
   }
   return {index, time: Date.now(), exportFiles: new Map(), skipped: []}
 }
@@ -267,17 +270,33 @@ function writeWorkingConfig(
   files: readonly ConfigFile[],
   {guests}: Bundle,
 ): Async<string> {
-  const file = path.join(folder, AUTOPILOT_FILE)
   return safeTry(async function* () {
-    const {services, skipped} = yield* settingsIn(host, folder, files)
-    const unlisted = guests
-      .filter(({service}) => ![...services, ...skipped].some(({name}) => name === service))
-      .map(({service, type, vmid}) => ({name: service, type: type === 'qemu' ? 'vm' : 'lxc', vmid}))
-    if (unlisted.length === 0) yield* tryWriting(folder, () => fs.rmSync(path.join(folder, GUESTS_FILE), {force: true}))
-    const listing = unlisted.length === 0 ? [] : [{path: GUESTS_FILE, text: JSON.stringify(unlisted)}]
-    yield* writeFiles(folder, [...files, ...listing], 'replace', host.environment)
-    return ok(file)
+    const settings = yield* settingsIn(host, folder, files)
+    for (const file of [GUESTS_FILE, STORED_GUESTS_FILE])
+      yield* tryWriting(folder, () => fs.rmSync(path.join(folder, file), {force: true}))
+    yield* writeFiles(folder, [...files, ...guestFiles(GUESTS_FILE, settings, guests)], 'replace', host.environment)
+    return ok(path.join(folder, AUTOPILOT_FILE))
   })
+}
+
+/**
+ * Adds the guests that were found on the storages to the temporary config. Fails with `refused` if it cannot be written.
+ * @param settings the temporary config, as `openRecovery` wrote it
+ */
+export function addStoredGuests(
+  host: RecoveryHost,
+  settings: AutopilotSettings,
+  {guests}: Bundle,
+): Result<unknown, Failure> {
+  const files = guestFiles(STORED_GUESTS_FILE, settings, guests)
+  return writeFiles(path.dirname(settings.file), files, 'replace', host.environment)
+}
+
+function guestFiles(file: string, {services, skipped}: AutopilotSettings, guests: Bundle['guests']): ConfigFile[] {
+  const unlisted = guests
+    .filter(({service}) => ![...services, ...skipped].some(({name}) => name === service))
+    .map(({service, type, vmid}) => ({name: service, type: type === 'qemu' ? 'vm' : 'lxc', vmid}))
+  return unlisted.length === 0 ? [] : [{path: file, text: JSON.stringify(unlisted)}]
 }
 
 /**

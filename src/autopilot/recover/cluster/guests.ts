@@ -183,6 +183,12 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint})
   }
 
+  if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0') {
+    without.push('onboot')
+    const hint = `After you have checked the guest, run on ${host.node.name}: ${set} --onboot 1`
+    manual.push({subject, message: 'the guest is restored without onboot, so that it stays stopped', hint})
+  }
+
   // Drop an unused EFI disk from the configuration. vzdump does not back it up, and the restored VM would not start
   // with a reference to a missing volume.
   if ('efidisk0' in values && values['bios'] !== 'ovmf') {

@@ -39,8 +39,7 @@ export function readSaved(
   files: ReadonlyMap<string, string>,
 ): Result<{saved: SavedResource[]; manual: Note[]}, Failure> {
   if (files.size === 0) {
-    const message =
-      'the recovery bundle has no cluster export, so users, permissions, jobs and the firewall cannot be restored'
+    const message = 'there is no cluster export, so users, permissions, jobs and the firewall cannot be restored'
     return ok({saved: [], manual: [{subject: 'cluster', message}]})
   }
 

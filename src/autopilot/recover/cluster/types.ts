@@ -11,6 +11,8 @@ export interface SavedGuest {
   readonly savedConfig: string
   /** The bytes of data on the guest's disks, if known. Thin storages need only this much space. */
   readonly bytes?: number
+  /** True if the guest must not start by itself when the node boots. */
+  readonly staysStopped?: boolean
 }
 
 /** One line of a recovery plan or recovery report. */

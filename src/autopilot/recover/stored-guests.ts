@@ -3,13 +3,13 @@ import type {Backup as Volume} from '../../domain/backup/backup.js'
 import {nodeAccess, settingNames} from '../../domain/backup/root-settings.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
-import {topicOf, type GuestType} from '../../domain/guest.js'
+import {topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {isSameGuest} from '../../domain/guest/identity.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Backup} from '../catalog/selection.js'
-import {TAG as DEPLOYMENT_TAG} from '../cli/deploy/container-plan.js'
+import {DEPLOYED_TAG} from '../hypervisors/proxmox/deployed.js'
 import type {Bundle, BundledGuest, Discovery} from '../recovery/bundle.js'
 import {isListedAs, newServiceName, type ListedService} from '../settings/known-guest.js'
 import {readSaved} from './cluster/saved.js'
@@ -76,14 +76,16 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
   for (const {fate, guest} of unlisted) {
     const {problem, savedConfig, type, vmid} = guest
     const values = valuesOf(guest)
-    const name = values[type === 'qemu' ? 'name' : 'hostname']?.slice(0, MAX_NAME_LENGTH)
-    const named = {type, vmid, ...defined({name})}
+    const named = namedGuest(guest)
     const listed = context.services.find(
       (service) => isListedAs(service, named) && !guests.some((other) => other.service === service.name),
     )
     const service = listed?.name ?? newServiceName(named, taken)
     taken.add(service)
-    const doubt = fate.doubt ?? startRisk(guest, context)
+    // An intruder can add a guest to an immutable storage, but cannot remove the real one.
+    const isExpected =
+      listed !== undefined && stored.filter((other) => isListedAs(listed, namedGuest(other))).length === 1
+    const doubt = fate.doubt ?? startRisk(guest, context.isBreakIn && !isExpected)
     const shouldRun = values['template'] !== '1' && (listed !== undefined || values['onboot'] === '1')
     guests.push({
       service,
@@ -116,6 +118,12 @@ function restoreAsNew(volume: string): string {
 
 function valuesOf({savedConfig}: {readonly savedConfig: string}): Readonly<Record<string, string>> {
   return parseSavedConfig(savedConfig).values
+}
+
+function namedGuest(guest: StoredGuest): Pick<Guest, 'name' | 'type' | 'vmid'> {
+  const {type, vmid} = guest
+  const name = valuesOf(guest)[type === 'qemu' ? 'name' : 'hostname']?.slice(0, MAX_NAME_LENGTH)
+  return {type, vmid, ...defined({name})}
 }
 
 function backupOf({backup: {notes, sizeBytes = 0, time, volume}}: StoredGuest, service: string): Backup {
@@ -154,10 +162,10 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
 }
 
 /** Anyone who can write to a storage can plant a backup, and starting it can run its commands as root on the node. */
-function startRisk(guest: StoredGuest, {isBreakIn}: Context): string | undefined {
-  if (isBreakIn) return 'an intruder may have planted its backup'
+function startRisk(guest: StoredGuest, mayBePlanted: boolean): string | undefined {
+  if (mayBePlanted) return 'an intruder may have planted its backup'
   const values = valuesOf(guest)
-  if (values['tags']?.split(/[;, ]/).includes(DEPLOYMENT_TAG) === true) return 'it contains the old autopilot'
+  if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
   // Most containers have these two features, which give no access to the node.
   const settings = nodeAccess(guest.type, values).filter(
     (line) => !/^features: (?:(?:nesting|keyctl)=[01],?)+$/.test(line),

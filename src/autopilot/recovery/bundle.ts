@@ -1,6 +1,14 @@
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Backup} from '../catalog/selection.js'
-import type {Note} from '../recover/cluster/types.js'
+
+/** One line of a recovery plan or recovery report. */
+export interface Note {
+  /** The cluster resource that this line of the recovery report is about, such as `storage nas` or `vm haos (100)`. */
+  readonly subject: string
+  readonly message: string
+  /** What the user should do next, usually a command to run. */
+  readonly hint?: string
+}
 
 /** The facts about a guest that a recovery knows only from its backups on a Proxmox storage. */
 export interface Discovery {

@@ -3,26 +3,19 @@ import {isDeepStrictEqual} from 'node:util'
 import {Flags} from '@oclif/core'
 
 import type {Autopilot} from '../../autopilot/autopilot.js'
-import type {Cutoff} from '../../autopilot/catalog/destination.js'
 import {runFlags} from '../../autopilot/cli/command.js'
-import {datedId} from '../../autopilot/cli/held-backups.js'
 import {RecoveryCommand} from '../../autopilot/cli/recover/command.js'
-import {BREAK_IN_NOTE, checkTrusted, cutoffFlags, cutoffOf} from '../../autopilot/cli/recover/cutoff.js'
-import {addStoredGuests, openRecovery, type OpenedRecovery} from '../../autopilot/cli/recover/open.js'
-import {withCutoff} from '../../autopilot/cli/recover/read-bundle.js'
+import {BREAK_IN_NOTE, cutoffFlags, cutoffOf} from '../../autopilot/cli/recover/cutoff.js'
+import {openRecovery} from '../../autopilot/cli/recover/open.js'
 import {planText} from '../../autopilot/cli/recover/text.js'
 import {isoTime} from '../../autopilot/destinations/restic/server/signs.js'
 import {rememberRecoveryFile} from '../../autopilot/file/load.js'
 import type {HeldBackup} from '../../autopilot/recover/backups.js'
-import {planWithGuests} from '../../autopilot/recover/guests.js'
 import {involvesGuests, planRecovery} from '../../autopilot/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/recover/runs.js'
-import {searchStorages} from '../../autopilot/recover/search.js'
-import {addStorages, missingStorages} from '../../autopilot/recover/storages.js'
 import type {RecoveryRequest, RecoverySource} from '../../autopilot/recover/types.js'
-import type {Bundle} from '../../autopilot/recovery/bundle.js'
-import {confirm, type ChangeFlags} from '../../cli/change.js'
+import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 
@@ -73,16 +66,14 @@ export default class AutopilotRecover extends RecoveryCommand {
     }
     if (cutoff === undefined) this.note(BREAK_IN_NOTE)
     let opened = await this.unwrap(openRecovery({...this.recoveryHost(), cutoff}, request.source))
-    let autopilot = await this.#open(opened, cutoff)
+    let autopilot = await this.openRecovered(opened, cutoff)
     const unfinished = this.#unfinished(autopilot)
     const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
     const continues = unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)
     if (involvesGuests(autopilot.settings, request)) {
-      if (!continues && !flags['dry-run']) await this.#addStorages(autopilot, opened.bundle, request, flags)
-      const bundle = await this.unwrap(searchStorages(autopilot.fresh(), opened.bundle, flags.storage))
-      this.unwrap(addStoredGuests(this.recoveryHost(), autopilot.settings, bundle))
-      opened = {...opened, bundle}
-      autopilot = await this.#open(opened, cutoff)
+      if (!continues && !flags['dry-run']) await this.addBackupStorages(autopilot, opened.bundle, request, flags)
+      opened = await this.findGuests(autopilot, opened, flags.storage)
+      autopilot = await this.openRecovered(opened, cutoff)
     }
 
     const carryOut = async (run: string): Promise<object> => {
@@ -98,7 +89,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     }
 
     const mayAsk = this.prompt.possible && !flags.yes && !flags['dry-run']
-    const prefersHeld = mayAsk ? (service: string, held: HeldBackup) => this.#prefersHeld(service, held) : undefined
+    const prefersHeld = mayAsk ? (service: string, held: HeldBackup) => this.prefersHeld(service, held) : undefined
     const plan = await this.unwrap(planRecovery({autopilot, bundle: opened.bundle, request, prefersHeld}))
     if (flags['dry-run']) return this.showPlan(plan)
     this.note(planText(plan))
@@ -114,26 +105,6 @@ export default class AutopilotRecover extends RecoveryCommand {
     this.#unfinished(autopilot)
     rememberRecoveryFile(this.environment, opened.configFile)
     return carryOut(autopilot.part(RecoveryRuns).record(plan))
-  }
-
-  async #open({bundle, configFile, destination}: OpenedRecovery, cutoff: Cutoff | undefined): Promise<Autopilot> {
-    const settings = await this.unwrap(this.load({file: configFile}))
-    this.unwrap(checkTrusted(settings, cutoff))
-    const withGuests = cutoff && {...cutoff, guests: bundle.guests}
-    return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
-  }
-
-  /** Adds the backup storages before the plan is made, because their contents decide which guests it offers. */
-  async #addStorages(autopilot: Autopilot, bundle: Bundle, {map}: RecoveryRequest, flags: ChangeFlags): Promise<void> {
-    const pve = this.unwrap(await autopilot.cluster())
-    const missing = await this.unwrap(missingStorages(pve, bundle))
-    if (missing.length === 0) return
-    const nodeMap = map.filter((entry) => entry.startsWith('node:'))
-    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
-    const names = missing.map(({storage}) => storage).join(', ')
-    await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
-    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
-      await this.warning(`cannot add ${subject}: ${message}`)
   }
 
   #source({from, kit, storage}: Partial<Record<'from' | 'kit' | 'storage', string | undefined>>): RecoverySource {
@@ -154,11 +125,5 @@ export default class AutopilotRecover extends RecoveryCommand {
         hint: `To see its progress: homelab autopilot runs ${run}`,
       })
     return run
-  }
-
-  async #prefersHeld(service: string, {backup, finding}: HeldBackup): Promise<boolean> {
-    await this.warning(`${service}: ${finding.message}`)
-    const question = `Restore the earlier backup ${datedId(backup)} instead of the newest one?`
-    return this.unwrap(this.prompt.confirm(question, '--yes', false))
   }
 }

@@ -13,13 +13,9 @@ import type {Pve} from '../../../repositories/pve.js'
 import {ContainerCreateService} from '../../../services/clone/create.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
 import type {ApplyOptions} from '../../../services/operation/plan.js'
+import {DEPLOYED_TAG} from '../../hypervisors/proxmox/deployed.js'
 import {creationNote, expectContainer, markContainer} from './identity.js'
 
-/**
- * The Proxmox tag that helps users recognize the autopilot's container. Anyone can set a tag, so never rely on it when
- * deciding where to send secrets.
- */
-export const TAG = 'homelab-autopilot'
 /** Default container template: the newest Debian template that the cluster has or can download. */
 const TEMPLATE = 'debian'
 const GIB = 1024 ** 3
@@ -47,7 +43,14 @@ export function planContainer(
     return errAsync(
       notSimulated('run the autopilot in a container', 'To try it on this machine: homelab autopilot serve'),
     )
-  const usual = {memory: GIB, 'on-boot': true, start: true, tag: [TAG], download: true, 'wait-for': [...WAIT_FOR]}
+  const usual = {
+    memory: GIB,
+    'on-boot': true,
+    start: true,
+    tag: [DEPLOYED_TAG],
+    download: true,
+    'wait-for': [...WAIT_FOR],
+  }
   const creations = pve.service(ContainerCreateService)
   return safeTry(async function* () {
     const description = yield* creationNote(pve, name)

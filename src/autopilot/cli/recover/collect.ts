@@ -19,7 +19,7 @@ import {backupStorages, withStorageSecrets} from '../../recovery/storages.js'
 import {gapsIn, readCluster, tarOfTexts} from '../../services/cluster-export.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {isEncrypted} from '../../settings/target.js'
-import {TAG} from '../deploy/container-plan.js'
+import {DEPLOYED_TAG} from '../../hypervisors/proxmox/deployed.js'
 import {BUNDLE_FOLDER, BUNDLE_INDEX, type BundleIndex} from './bundle-index.js'
 import {portableConfig, type PortableConfig} from './portable-config.js'
 
@@ -138,6 +138,8 @@ async function deploymentOf(autopilot: Autopilot): Promise<BundleIndex['deployme
   const {guests} = await new ResultAsync(autopilot.cluster())
     .andThen((pve) => pve.repository(Inventory).resources('vm'))
     .unwrapOr({guests: []})
-  const own = guests.find(({name, tags, type}) => type === 'lxc' && name === os.hostname() && tags.includes(TAG))
+  const own = guests.find(
+    ({name, tags, type}) => type === 'lxc' && name === os.hostname() && tags.includes(DEPLOYED_TAG),
+  )
   return own && {vmid: own.vmid, node: own.node}
 }

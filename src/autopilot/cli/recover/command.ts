@@ -1,16 +1,25 @@
+import {confirm, type ChangeFlags} from '../../../cli/change.js'
 import {saveSecret} from '../../../cli/resource/secrets.js'
 import {stagedRecords} from '../../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
+import type {Cutoff} from '../../catalog/destination.js'
 import {rememberRecoveryFile} from '../../file/load.js'
+import type {HeldBackup} from '../../recover/backups.js'
+import {planWithGuests} from '../../recover/guests.js'
 import {recordedPlan, resultOf} from '../../recover/records.js'
 import {recoveryReport} from '../../recover/report.js'
 import {RecoveryRuns, type RecoveryOptions} from '../../recover/runs.js'
-import {STEPS, type RecoveryPlan} from '../../recover/types.js'
+import {searchStorages} from '../../recover/search.js'
+import {addStorages, missingStorages} from '../../recover/storages.js'
+import {STEPS, type RecoveryPlan, type RecoveryRequest} from '../../recover/types.js'
+import type {Bundle} from '../../recovery/bundle.js'
 import {AutopilotCommand} from '../command.js'
+import {datedId} from '../held-backups.js'
+import {checkTrusted} from './cutoff.js'
 import {installAutopilot, startCommand} from './finish.js'
-import type {OpenedRecovery} from './open.js'
-import type {RecoveryHost} from './read-bundle.js'
+import {addStoredGuests, type OpenedRecovery} from './open.js'
+import {withCutoff, type RecoveryHost} from './read-bundle.js'
 import {isComplete, planDocument, planText, reportText} from './text.js'
 
 /** Base class for the commands that plan or run a recovery. */
@@ -25,6 +34,49 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       open: (settings) => this.openWith(settings, 'read'),
       trust: this.prompt.possible ? trust : undefined,
     }
+  }
+
+  /** Returns a read-only `Autopilot` for the temporary config of a recovery. */
+  protected async openRecovered(
+    {bundle, configFile, destination}: OpenedRecovery,
+    cutoff: Cutoff | undefined,
+  ): Promise<Autopilot> {
+    const settings = await this.unwrap(this.load({file: configFile}))
+    this.unwrap(checkTrusted(settings, cutoff))
+    const withGuests = cutoff && {...cutoff, guests: bundle.guests}
+    return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
+  }
+
+  /** Adds the backup storages before the plan is made, because their contents decide which guests it offers. */
+  protected async addBackupStorages(
+    autopilot: Autopilot,
+    bundle: Bundle,
+    {map}: RecoveryRequest,
+    flags: ChangeFlags,
+  ): Promise<void> {
+    const pve = this.unwrap(await autopilot.cluster())
+    const missing = await this.unwrap(missingStorages(pve, bundle))
+    if (missing.length === 0) return
+    const nodeMap = map.filter((entry) => entry.startsWith('node:'))
+    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
+    const names = missing.map(({storage}) => storage).join(', ')
+    await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
+    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
+      await this.warning(`cannot add ${subject}: ${message}`)
+  }
+
+  /** Asks whether to restore the backup from before a data loss. */
+  protected async prefersHeld(service: string, {backup, finding}: HeldBackup): Promise<boolean> {
+    await this.warning(`${service}: ${finding.message}`)
+    const question = `Restore the earlier backup ${datedId(backup)} instead of the newest one?`
+    return this.unwrap(this.prompt.confirm(question, '--yes', false))
+  }
+
+  /** Searches one or all storages, and adds their guests to the recovery's bundle and temporary config. */
+  protected async findGuests(autopilot: Autopilot, opened: OpenedRecovery, storage?: string): Promise<OpenedRecovery> {
+    const bundle = await this.unwrap(searchStorages(autopilot.fresh(), opened.bundle, storage))
+    this.unwrap(addStoredGuests(this.recoveryHost(), autopilot.settings, bundle))
+    return {...opened, bundle}
   }
 
   /** Prints a recovery plan. The exit code is 10 if the plan would not restore everything. */

@@ -5,7 +5,7 @@ import {guestLabel} from '../../../domain/guest.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../autopilot.js'
-import {TAG} from '../deploy/container-plan.js'
+import {DEPLOYED_TAG} from '../../hypervisors/proxmox/deployed.js'
 import {daemonText} from '../install.js'
 
 /** Tells the user whether a daemon runs on this machine or in a container, and returns the state of the local daemon. */
@@ -31,7 +31,7 @@ async function unrecordedDeployment(autopilot: Autopilot): Promise<string | unde
   const listed = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources('vm'))
   const guests = listed.isOk() ? listed.value.guests : []
   const found = guests.find(
-    ({name, status, tags}) => tags.includes(TAG) && status === 'running' && name !== os.hostname(),
+    ({name, status, tags}) => tags.includes(DEPLOYED_TAG) && status === 'running' && name !== os.hostname(),
   )
   if (found === undefined) return undefined
   return `this status covers only this machine, but an autopilot runs in ${guestLabel(found)}. If that container uses the same config file, connect to it with: homelab autopilot deploy ${shellWord(found.name ?? '')}`

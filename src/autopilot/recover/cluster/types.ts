@@ -1,5 +1,8 @@
 import type {GuestType} from '../../../domain/guest.js'
 import type {Desired} from '../../../domain/resource/resource.js'
+import type {Note} from '../../recovery/bundle.js'
+
+export type {Note}
 
 /** A guest of the old cluster that can be recovered from a backup. */
 export interface SavedGuest {
@@ -13,15 +16,6 @@ export interface SavedGuest {
   readonly bytes?: number
   /** True if the guest must not start by itself when the node boots. */
   readonly staysStopped?: boolean
-}
-
-/** One line of a recovery plan or recovery report. */
-export interface Note {
-  /** The cluster resource that this line of the recovery report is about, such as `storage nas` or `vm haos (100)`. */
-  readonly subject: string
-  readonly message: string
-  /** What the user should do next, usually a command to run. */
-  readonly hint?: string
 }
 
 export type MappedKind = 'bridge' | 'node' | 'storage'

@@ -206,7 +206,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {catalog, settings, state, timing} = autopilot
   const {destination, name, service} = target
   // The audit knows why a job failed or did not run. The age still counts where the audit finds no reason.
-  if (destination.isPrimary && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
+  const isAudited = destination.isPrimary || catalog.owningJob(target) !== undefined
+  if (isAudited && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
   if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)

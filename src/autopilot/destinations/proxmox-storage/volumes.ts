@@ -38,7 +38,7 @@ const INCOMPLETE_SIZE = 1
 /** True if Proxmox VE or the backup server may delete backups on a storage by its own rules. */
 export async function prunesItself({reads}: StorageContext, storage: string): Promise<boolean> {
   const definition = await reads.definition(storage)
-  return (definition !== undefined && hasOwnRetention(definition)) || !(await reads.mayKeepAll(storage))
+  return definition !== undefined && hasOwnRetention(definition)
 }
 
 function hasOwnRetention({options, type}: StorageDefinition): boolean {

@@ -15,7 +15,6 @@ import {involvesGuests, planRecovery} from '../../autopilot/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/recover/runs.js'
 import type {RecoveryRequest, RecoverySource} from '../../autopilot/recover/types.js'
-import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 
@@ -70,8 +69,10 @@ export default class AutopilotRecover extends RecoveryCommand {
     const unfinished = this.#unfinished(autopilot)
     const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
     const continues = unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)
+    let addedStorages: string[] = []
     if (involvesGuests(autopilot.settings, request)) {
-      if (!continues && !flags['dry-run']) await this.addBackupStorages(autopilot, opened.bundle, request, flags)
+      if (!continues && !flags['dry-run'])
+        addedStorages = await this.addBackupStorages(autopilot, opened.bundle, request, flags)
       opened = await this.findGuests(autopilot, opened, flags.storage)
       autopilot = await this.openRecovered(opened, cutoff)
     }
@@ -101,7 +102,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       })
     }
 
-    await confirm(this, 'Start the recovery?', flags)
+    await this.confirmStart(addedStorages, flags)
     this.#unfinished(autopilot)
     rememberRecoveryFile(this.environment, opened.configFile)
     return carryOut(autopilot.part(RecoveryRuns).record(plan))

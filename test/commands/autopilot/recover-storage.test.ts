@@ -4,6 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {answer} from '../../helpers/transcript.js'
 import {send} from '../../helpers/resource-lab.js'
 
 const DAY_SECONDS = 86_400
@@ -78,6 +79,18 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     expect((await run('autopilot recover --kit kit.yaml --dry-run', 10)).stdout).to.contain('Guests may be missing')
     await run('autopilot recover --kit kit.yaml --yes')
     expect(await statusOf('shop')).to.equal('running')
+  })
+
+  it('names the storage that it has added when the user cancels', async () => {
+    await createAndBackUp(500, 'shop', 'nas')
+    await run('vm delete shop --yes')
+    write('homelab-autopilot.yaml', {backup: {storage: 'nas'}, guests: 'all'})
+    await run('autopilot recovery-kit --to kit.yaml --yes')
+    await run('api delete /storage/nas --yes')
+
+    const words = ['autopilot', 'recover', '--kit', 'kit.yaml']
+    const {stderr} = await answer(cluster, words, {configDir: home, cwd: home}, ['y', 'n'])
+    expect(stderr).to.contain('the added storages remain: nas').and.not.contain('nothing was changed')
   })
 
   it('restores a guest that the cluster export shows as deleted only on request', async () => {

@@ -47,22 +47,35 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
   }
 
-  /** Adds the backup storages before the plan is made, because their contents decide which guests it offers. */
+  /**
+   * Adds the backup storages before the plan is made, because their contents decide which guests it offers.
+   * @returns the names of the storages that were added
+   */
   protected async addBackupStorages(
     autopilot: Autopilot,
     bundle: Bundle,
     {map}: RecoveryRequest,
     flags: ChangeFlags,
-  ): Promise<void> {
+  ): Promise<string[]> {
     const pve = this.unwrap(await autopilot.cluster())
     const missing = await this.unwrap(missingStorages(pve, bundle))
-    if (missing.length === 0) return
+    if (missing.length === 0) return []
     const nodeMap = map.filter((entry) => entry.startsWith('node:'))
     const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
     const names = missing.map(({storage}) => storage).join(', ')
     await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
     for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
       await this.warning(`cannot add ${subject}: ${message}`)
+    const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
+    return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
+  }
+
+  /** Asks whether to start the recovery. Ends the command otherwise, and names the storages that it has added. */
+  protected async confirmStart(added: readonly string[], flags: ChangeFlags): Promise<void> {
+    const question = 'Start the recovery?'
+    if (added.length === 0 || flags.yes === true) return confirm(this, question, flags)
+    if (await this.unwrap(this.prompt.confirm(question, '--yes'))) return
+    this.fail('refused', `cancelled: nothing was restored, but the added storages remain: ${added.join(', ')}`)
   }
 
   /** Asks whether to restore the backup from before a data loss. */

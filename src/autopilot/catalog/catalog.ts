@@ -10,7 +10,9 @@ import type {Finding, Hold, Observation, Replica} from './records.js'
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
  * successful attempt. Times are in ms since 1970.
  */
-export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'isPrunedByServer' | 'job' | 'medium'>> {
+export interface Scan extends Partial<
+  Pick<Listing, 'address' | 'device' | 'isPrunedByServer' | 'isUnscheduled' | 'job' | 'medium'>
+> {
   readonly at: number
   /**
    * When this destination, or its current disk, was first scanned. Used to decide whether its first backup is overdue.
@@ -135,6 +137,7 @@ export class Catalog {
             medium: result.medium,
             device: result.device,
             job: result.job,
+            isUnscheduled: result.isUnscheduled,
             isPrunedByServer: result.isPrunedByServer,
           }
         : {...before, at, firstAt, device: undefined, failure: result}

@@ -185,6 +185,8 @@ export interface Listing {
   readonly isPrunedByServer?: true
   /** Set if a job outside the autopilot makes and deletes the scheduled backups here. */
   readonly job?: OwningJob
+  /** Set if nothing makes scheduled backups: the guest has no job, and the config file names no storage. */
+  readonly isUnscheduled?: true
   readonly replicas: readonly Listed[]
 }
 

@@ -94,6 +94,9 @@ export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
 /** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: Finding): string[] {
   const {audit, holds = [], id, kind, nextStep} = finding
+  // Ignoring the audit's code would not help here, because the service would still lack backups.
+  if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups))
+    return [nextStep, 'If a guest needs no backups, add it to except in the config file, or set backup: false for it']
   if (audit !== undefined && audit.job === undefined)
     return [nextStep, `If this is intended, add ${audit.code} or ${audit.code}:GUEST to audit.ignore of the context`]
   if (!canAcknowledge(finding)) return [nextStep]

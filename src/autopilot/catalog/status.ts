@@ -4,7 +4,7 @@ import {isWithin} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
 import type {Health, HealthState} from '../settings/health.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../state/state.js'
 import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
 import type {Finding, Receipt} from './records.js'
@@ -125,6 +125,7 @@ export function serviceStatus(
       stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
       backup === 'damaged' || backup === 'unverified' ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
+      service.backup && catalog.scan(primary)?.isUnscheduled ? UNSCHEDULED : undefined,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
       copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unknown')?.problem,

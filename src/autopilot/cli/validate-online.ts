@@ -11,7 +11,7 @@ import {allCopyTargets, checkCopyable} from '../jobs/replicate.js'
 import {ScanBatch} from '../jobs/scan.js'
 import {Survival} from '../recovery/survival.js'
 import {findLimitations} from '../services/limitations.js'
-import {primaryTargets} from '../settings/target.js'
+import {lacksStorage, primaryTargets, UNSCHEDULED} from '../settings/target.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from './findings.js'
 import {databaseLines} from './output/databases.js'
@@ -40,15 +40,24 @@ export async function validateOnline(
   await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))
   const runs = new BackupRuns(autopilot)
   const batch = new ScanBatch(autopilot, [...primaryTargets(settings), ...allCopyTargets(autopilot)])
-  const previews = await fanOut(
+  const allPreviews = await fanOut(
     backedUp,
     ({name}) => name,
     (service) => runs.preview(service, batch),
     {parallel: 4, signal: autopilot.signal},
   )
+  // A config file that only follows the Proxmox jobs is valid, even if they leave out some guests.
+  const followsJobs = primaryTargets(settings).some((target) => autopilot.catalog.owningJob(target) !== undefined)
+  const unscheduled = new Set(
+    allPreviews
+      .filter((preview) => followsJobs && !preview.ok && lacksStorage(preview.error))
+      .map(({target}) => target),
+  )
+  for (const name of unscheduled) await command.warning(`${name}: ${UNSCHEDULED}`)
+  const previews = allPreviews.filter(({target}) => !unscheduled.has(target))
   for (const preview of previews)
     for (const text of (preview.ok && preview.value.warnings) || []) await command.warning(`${preview.target}: ${text}`)
-  const readable = backedUp.filter((_, index) => previews[index]?.ok)
+  const readable = backedUp.filter((_, index) => allPreviews[index]?.ok)
   const scans = await fanOut(
     readable,
     ({name}) => name,
@@ -65,7 +74,7 @@ export async function validateOnline(
     {parallel: 4},
   )
   const copies = await fanOut(
-    allCopyTargets(autopilot),
+    allCopyTargets(autopilot).filter(({service}) => !unscheduled.has(service.name)),
     ({name}) => name,
     (target) =>
       listBackups(autopilot, target, {batch})

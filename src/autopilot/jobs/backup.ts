@@ -12,7 +12,7 @@ import {addressOf} from '../programs/program.js'
 import {ServiceRuns, type Notice, type RunResult} from '../runs/service-runs.js'
 import {leftOutText, type Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type Target} from '../settings/target.js'
+import {copyTargets, isInCluster, lacksStorage, primaryTarget, type Target} from '../settings/target.js'
 import type {ServiceStep, Step} from '../state/state.js'
 import {newestIntact} from './backups.js'
 import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
@@ -97,7 +97,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
 
   /**
    * Removes the services that a Proxmox job backs up from a planned run. Returns false, and deletes the run, if no
-   * service is left. If the cluster does not answer, the last scan decides.
+   * service is left. If the cluster does not answer, the last scan decides. Guests without any storage are removed too:
+   * the audit reports them once, whereas their backups would fail every night.
    */
   async leaveToJobs(run: string, services: readonly ServiceSettings[]): Promise<boolean> {
     const {catalog, drivers, settings, state} = this.autopilot
@@ -110,8 +111,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
           const job = await drivers
             .destination(target)
             .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
-            .unwrapOr(catalog.owningJob(target))
-          return job === undefined ? [] : service.name
+          if (job.isErr() && (lacksStorage(job.error) || catalog.scan(target)?.isUnscheduled)) return service.name
+          return job.unwrapOr(catalog.owningJob(target)) === undefined ? [] : service.name
         }),
     )
     return state.removeSteps(run, owned.flat())

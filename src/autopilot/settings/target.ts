@@ -134,3 +134,13 @@ export function withExport({clusterExport, services}: AutopilotSettings): readon
 export function isInCluster({type}: Pick<ServiceSettings, 'type'>): boolean {
   return type === 'vm' || type === 'lxc'
 }
+
+/** The `details.reason` of the failure for a guest whose storage is named by neither the config file nor a job. */
+export const NO_STORAGE = 'no-storage'
+
+/** Describes a guest that gets no scheduled backups for that reason. */
+export const UNSCHEDULED = 'not in any enabled backup job, and the config file names no storage'
+
+export function lacksStorage({details}: Failure): boolean {
+  return details?.['reason'] === NO_STORAGE
+}

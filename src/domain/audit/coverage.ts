@@ -12,6 +12,8 @@ import {safeStorage, scheduleBackups} from './remedies.js'
 /** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
 const RECENT_MS = 8 * DAY_MS
 
+export const NOT_IN_JOB = 'not in any backup job'
+
 /** The enabled jobs that include the guest on its current node, whether or not they can succeed. */
 export function enabledJobs<Job extends BackupJob>(guest: Guest, {jobs = []}: {readonly jobs?: readonly Job[]}): Job[] {
   return jobs.filter((job) => job.enabled && guestsOfJob(job, [guest]).length > 0)
@@ -55,7 +57,7 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
   const isNew = facts.nowMs - lifetimeOf(guest, subject.config, facts).arrivedMs < DAY_MS
   if (isNew) return [warning('no-job', 'new, and not in any backup job yet', remedy)]
-  return [problem('no-job', 'not in any backup job', remedy)]
+  return [problem('no-job', NOT_IN_JOB, remedy)]
 }
 
 /** An exclusion stays in its job when the guest is deleted without `purge`, and then applies to the next guest. */

@@ -52,14 +52,12 @@ describe('autopilot init on a cluster with backup jobs', () => {
     expect(backupRequests()).to.equal(0)
     await lab.onLaptop('restore-test', 'git')
     expect(await statusOf('git')).to.include({state: 'ok', backup: 'ok', restoreTest: 'not-testable'})
-    expect(await statusOf('proxy'))
-      .to.have.property('state')
-      .that.does.not.equal('ok')
+    expect(await statusOf('proxy')).to.include({state: 'problem', problem: 'proxy: not in any backup job'})
   })
 
   it("lets a deployed autopilot test a job's backups although the config file names no storage", async () => {
     await start()
-    await init('--jobs-only', '--except', 'proxy', '--except', 'autopilot')
+    await init('--jobs-only')
     const deployed = await lab.deploy()
     expect(deployed.exitCode, deployed.stderr).to.equal(0)
     expect(lab.privilegesOn('/storage/nas')).to.include('Datastore.AllocateSpace').but.not.include('Datastore.Allocate')

@@ -47,7 +47,7 @@ describe('the backup audit in the autopilot', () => {
   const states = (): string[] => serviceStatus(autopilot, now()).map(({state}) => state)
   const codes = (): unknown[] => autopilot.catalog.openFindings().map(({audit, kind}) => audit?.code ?? kind)
 
-  async function start(services: readonly object[] = IN_JOB): Promise<Message[]> {
+  async function start(services: readonly object[] = IN_JOB, backup: object = {storage: 'nas'}): Promise<Message[]> {
     const sleep = async (ms: number) => void (await cluster.simulator.advance(ms / 1000))
     const timing = {now, sleep, random: Math.random}
     const channel: Channel = {
@@ -65,7 +65,7 @@ describe('the backup audit in the autopilot', () => {
         ...DEFAULTS,
         channels: [channel],
         services,
-        backup: {...DEFAULTS.backup, storage: 'nas'},
+        backup: {...DEFAULTS.backup, ...backup},
         monitoring: {...DEFAULTS.monitoring, cluster: true, services: [], uplink: []},
       },
       timing,
@@ -125,6 +125,22 @@ describe('the backup audit in the autopilot', () => {
     expect(titles(await night())).to.deep.equal(['job nightly: recovered'])
     expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
   })
+
+  for (const [change, title] of [
+    ['disabled', 'backup audit: backup job is disabled'],
+    ['deleted', 'backup audit: guests are not backed up'],
+  ]) {
+    it(`sends one alert if the job is ${change} and the config file names no storage`, async () => {
+      ignore = [{code: 'no-job', guest: '201'}, {code: 'disk-excluded'}]
+      await start(IN_JOB, {})
+      const jobs = cluster.simulator.world.store.of('backupJobs')
+      if (change === 'deleted') jobs.delete('nightly')
+      else jobs.update('nightly', {enabled: 0})
+      expect(titles(await watch())).to.deep.equal([title])
+      expect(new Set(states())).to.deep.equal(new Set(['problem']))
+      expect([...(await night()), ...(await night()), ...(await night())]).to.deep.equal([])
+    })
+  }
 
   it('audits in the daemon', async () => {
     await start([])

@@ -109,6 +109,12 @@ describe('the backups of a Proxmox job in the catalog', () => {
     expect(await isScheduled()).to.equal(true)
   })
 
+  it('schedules no backup without a job if the config file names no storage', async () => {
+    store().of('backupJobs').delete('nightly')
+    await start()
+    expect([await isScheduled(), state()]).to.deep.equal([false, 'missing'])
+  })
+
   it('deletes nothing beside a job, and only its own backups without one', async () => {
     await start({storage: 'nas', retention: {last: 1}})
     const existing = backups().map(({id}) => id)

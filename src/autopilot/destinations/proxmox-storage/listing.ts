@@ -10,7 +10,7 @@ import type {Async} from '../../catalog/payload.js'
 import {isPlaceholder, type Receipt} from '../../catalog/records.js'
 import {DEPLOY_AGAIN, isDeployed} from '../../hypervisors/proxmox/deployed.js'
 import {guestSelector} from '../../settings/settings.js'
-import {sharedDestination, targetsBefore} from '../../settings/target.js'
+import {lacksStorage, sharedDestination, targetsBefore} from '../../settings/target.js'
 import {ownershipOf} from './ownership.js'
 import {owningJob} from './owning-job.js'
 import {
@@ -35,6 +35,7 @@ interface Location {
   readonly storage: string | undefined
   readonly vmid: number | undefined
   readonly job?: OwningJob | undefined
+  readonly isUnscheduled?: true
 }
 
 /**
@@ -44,7 +45,7 @@ interface Location {
 export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {
   return safeTry(async function* () {
     const location = yield* locate(context, known, withOthers === true)
-    const {guest, job, storage, vmid} = location
+    const {guest, isUnscheduled, job, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
     // If no backups are found under the guest's VMID, search by service name too. The guest may have had a different
     // VMID when it was backed up.
@@ -55,7 +56,7 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     // When listing backup copies, do not search other Proxmox storages. That would find the original backups, and count
     // them as copies.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
-    const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
+    const needsOthers = withOthers !== 'never' && (withOthers || (hasNothingElse && !isUnscheduled))
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
     const isAnyGone = known.some(({id}) => !expected.some(({receipt}) => receipt.id === id))
     const isPruned = isAnyGone && storage !== undefined && (await prunesItself(context, storage))
@@ -65,7 +66,7 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
       ...(vmid !== undefined && {medium: String(vmid)}),
       ...(isPruned && {prunesItself: true as const}),
       ...(isServer && {isPrunedByServer: true as const}),
-      ...defined({job}),
+      ...defined({job, isUnscheduled}),
       replicas: [...expected, ...others].sort((a, b) => b.receipt.time - a.receipt.time),
     })
   })
@@ -82,8 +83,10 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
       const storage = await storageOf(context, guest)
       if (storage.isErr()) {
         // The backups must stay restorable after the job that named their storage was disabled.
+        const last = {guest, storage: recorded?.storage, vmid: guest.vmid}
+        if (destination.isPrimary && lacksStorage(storage.error)) return ok<Location>({...last, isUnscheduled: true})
         const canList = destination.isPrimary && storage.error.kind === 'config-invalid' && (isSearch || recorded)
-        return canList ? ok({guest, storage: recorded?.storage, vmid: guest.vmid}) : err(storage.error)
+        return canList ? ok(last) : err(storage.error)
       }
 
       yield* await checkDistinct(context, guest, storage.value)

@@ -5,6 +5,7 @@ import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Async} from '../../catalog/payload.js'
 import type {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import type {BackupSettings} from '../../settings/settings.js'
+import {NO_STORAGE} from '../../settings/target.js'
 
 /**
  * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
@@ -34,7 +35,9 @@ export function backupStorage(
     }
 
     const found = storageAt(usable, path) ?? storage ?? storageAt(usable, root)
-    return found === undefined ? err(noStorage(node, usable)) : ok(found)
+    if (found !== undefined) return ok(found)
+    const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
+    return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE}})})
   })
 }
 

@@ -1,4 +1,5 @@
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
+import {NOT_IN_JOB} from '../../../domain/audit/coverage.js'
 import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
@@ -29,7 +30,7 @@ export function recordAudit(
 ): {readonly needsRecheck: boolean} {
   const {catalog, timing} = autopilot
   const facts = {...collected, audited: collected.audited.map((subject) => withOwnStorage(autopilot, subject))}
-  const all = auditFaults(facts)
+  const all = auditFaults(facts).map((fault) => withoutGrace(autopilot, fault))
   const unchecked = uncheckedGuests(facts, all)
   const undecided = undecidedJobs(facts, all)
   const isCertain = ({guest, job}: Fault): boolean =>
@@ -62,6 +63,16 @@ function withOwnStorage(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
   const service = serviceOfGuest(autopilot, subject.guest)
   if (service === undefined || !makesBackups(autopilot, service)) return subject
   return {...subject, ...defined({ownStorage: service.storage ?? autopilot.settings.backup.storage})}
+}
+
+/**
+ * The audit only warns about a guest without a job while it is new or has recent backups. For a service that depends on
+ * a job, that would hide a deleted job until each guest sends its own "no recent backup".
+ */
+function withoutGrace(autopilot: Autopilot, fault: Fault): Fault {
+  const service = fault.code === 'no-job' && fault.guest ? serviceOfGuest(autopilot, fault.guest) : undefined
+  if (service === undefined || makesBackups(autopilot, service)) return fault
+  return {...fault, severity: 'problem', reason: NOT_IN_JOB}
 }
 
 /** The VMIDs of the guests whose facts have a gap. */

@@ -64,7 +64,8 @@ export function serviceOfGuest({settings}: Autopilot, guest: Guest): ServiceSett
 
 /** True if the autopilot makes the scheduled backups of a service itself. */
 export function makesBackups({catalog, settings}: Autopilot, service: ServiceSettings): boolean {
-  return catalog.owningJob(primaryTarget(settings, service)) === undefined
+  const scan = catalog.scan(primaryTarget(settings, service))
+  return scan?.job === undefined && !scan?.isUnscheduled
 }
 
 /** For a guest that no service backs up: true if the config file says that this is intended. */

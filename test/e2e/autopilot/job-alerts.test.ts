@@ -142,6 +142,14 @@ describe('the backup audit in the autopilot', () => {
     })
   }
 
+  it('does not call a failing job recovered when it is disabled', async () => {
+    await start(IN_JOB, {})
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+    await night()
+    cluster.simulator.world.store.of('backupJobs').update('nightly', {enabled: 0})
+    expect(titles(await watch())).to.deep.equal(['backup audit: backup job is disabled'])
+  })
+
   it('audits in the daemon', async () => {
     await start([])
     await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', times: 'always'})

@@ -51,7 +51,10 @@ export function recordAudit(
 
   const changes = reconcile(recorded, {service: ALL_SERVICES, kinds: ['audit']}, drafts, timing.now())
   const worse = changes.current.filter((now) => recorded.some((before) => before.id === now.id && isWorse(now, before)))
-  applyFindings(autopilot, {...changes, opened: [...changes.opened, ...worse]})
+  const superseded = changes.resolved.filter((finding) => isSuperseded(finding, changes.current))
+  for (const finding of superseded) dropSilently(autopilot, finding)
+  const resolved = changes.resolved.filter((finding) => !superseded.includes(finding))
+  applyFindings(autopilot, {...changes, resolved, opened: [...changes.opened, ...worse]})
   dropExplained(autopilot, changes.current)
   const hasProblem = drafts.some(({audit}) =>
     audit?.faults.some(({service, severity}) => service && severity === 'problem'),
@@ -171,7 +174,17 @@ function dropExplained(autopilot: Autopilot, audited: readonly Finding[]): void 
   for (const finding of autopilot.catalog.findings()) {
     const {destination, kind, service} = finding
     if (kind !== 'backup-too-old' || destination !== undefined || !explainsAge(audited, service)) continue
-    autopilot.catalog.forgetFinding(finding)
-    autopilot.part(Outbox).dismiss(subjectOf(finding))
+    dropSilently(autopilot, finding)
   }
+}
+
+/** True if the services of a finding still get no backups for another reason, as when a failing job is disabled. */
+function isSuperseded({audit}: Finding, current: readonly Finding[]): boolean {
+  const services = audit?.faults.flatMap(({service}) => service ?? []) ?? []
+  return services.length > 0 && services.every((service) => explainsAge(current, service))
+}
+
+function dropSilently(autopilot: Autopilot, finding: Finding): void {
+  autopilot.catalog.forgetFinding(finding)
+  autopilot.part(Outbox).dismiss(subjectOf(finding))
 }

@@ -7,7 +7,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../state/state.js'
 import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
-import type {Finding, Receipt} from './records.js'
+import {isPlaceholder, type Finding, type Receipt} from './records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
 
@@ -152,7 +152,7 @@ export function serviceStatus(
         findings: nonEmpty(findings.map((finding) => findingStatus(finding, now))),
         backupTime: stored.newest && iso(stored.newest.time),
         backupAgeSeconds: stored.ageSeconds,
-        sizeBytes: stored.newest?.sizeBytes,
+        sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
         restoreTest: testResult(tested, obstacle),
         notTestable: obstacle,

@@ -51,7 +51,9 @@ describe('autopilot init on a cluster with backup jobs', () => {
     await init('--first-backup')
     expect(backupRequests()).to.equal(0)
     await lab.onLaptop('restore-test', 'git')
-    expect(await statusOf('git')).to.include({state: 'ok', backup: 'ok', restoreTest: 'not-testable'})
+    expect(await statusOf('git'))
+      .to.include({state: 'ok', backup: 'ok', restoreTest: 'not-testable'})
+      .and.not.have.property('sizeBytes')
     expect(await statusOf('proxy')).to.include({state: 'problem', problem: 'proxy: not in any backup job'})
   })
 

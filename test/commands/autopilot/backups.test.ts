@@ -612,8 +612,8 @@ describe('autopilot', () => {
 
     expect((await run('runs')).result).to.deep.equal([])
     const {exitCode, result} = await run('status', 'db')
-    expect([exitCode, result.state]).to.deep.equal([10, 'unknown'])
-    expect(result.problem).to.contain('no storage is configured')
+    expect([exitCode, result.state]).to.deep.equal([10, 'problem'])
+    expect(result.problem).to.contain('not in any')
   })
 
   it('init writes a config file that marks backups stored on the node of their guest', async () => {

@@ -180,7 +180,7 @@ describe('the documented defaults', () => {
         sync_jobs: [{target_server: 'far', target_datastore: 'offsite'}],
       },
       direct_storage: {path: '/mnt/pve/nas'},
-      restore_testing: {schedule: 'daily', notifications: {}},
+      restore_testing: {notifications: {}},
     },
     monitoring: {},
     summary: {},

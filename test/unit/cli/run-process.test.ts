@@ -51,11 +51,11 @@ describe('local programs', () => {
   })
 
   it('a missing program is a failure', async () => {
-    expect((await run('', {program: 'no-such-program'}))._unsafeUnwrapErr()).to.deep.equal({
+    expect((await run('', {program: '/no/such/program'}))._unsafeUnwrapErr()).to.deep.equal({
       kind: 'not-supported',
-      message: 'cannot start no-such-program: program not found',
+      message: 'cannot start /no/such/program: program not found',
       hint: 'install it',
-      details: {program: 'no-such-program'},
+      details: {program: '/no/such/program'},
     })
   })
 })

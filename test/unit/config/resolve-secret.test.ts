@@ -77,7 +77,7 @@ describe('resolving a secret', () => {
   })
 
   it('says when a command does not exist', async () => {
-    expect((await failure({kind: 'command', argv: ['no-such-program-here']})).message)
+    expect((await failure({kind: 'command', argv: ['/no-such-program-here']})).message)
       .to.include('no-such-program-here')
       .and.include('does not exist')
   })

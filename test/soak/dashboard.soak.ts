@@ -47,7 +47,7 @@ describe('the dashboard with 200 services and 90 days', () => {
         timing: {...systemClock, random: Math.random},
       })
         .with(Outbox, {waiting: () => []})
-        .with(StorageEstimates, {all: async () => ({results: [], total: {}})})
+        .with(StorageEstimates, {all: async () => ({results: [], total: {}, advice: []})})
         .with(ClusterWatch, {
           read: async () => ok({quorate: true, unavailable: [], guests: [], nodes: [], storages: []}),
         }),

@@ -4,7 +4,7 @@ import type {DatabasePlan} from '../settings/database.js'
 import type {Target} from '../settings/target.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Destination} from './destination.js'
-import type {Async, Payload, Sink} from './payload.js'
+import type {Async, Payload} from './payload.js'
 import type {Receipt} from './records.js'
 import type {Restorer} from './restorer.js'
 
@@ -16,10 +16,10 @@ export interface Capturer {
    */
   check(batch?: object): Async<void>
   /**
-   * Lists the files that a backup would contain, without reading them or running hooks. Absent if the size of the data
+   * Returns the bytes that a backup would contain, without reading them or running hooks. Absent if the size of the data
    * cannot be known in advance.
    */
-  readonly survey?: () => Async<Survey>
+  readonly survey?: () => Async<number>
   /**
    * Returns why the service's files must be backed up as one archive instead of individually, if that is known before
    * the backup starts. Never fails.
@@ -35,30 +35,6 @@ export interface Capturer {
    * databases and pausing the service. Always cleans up afterwards.
    */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
-}
-
-/** The files that a backup of the service would contain if it ran now. */
-export interface Survey {
-  readonly sizeBytes: number
-  readonly files: readonly SurveyedFile[]
-  /**
-   * Returns a tar archive with a sample of the service's files, about `bytes` in size. The archive ends early if the
-   * files are much larger than expected.
-   */
-  sample(bytes: number): Sample
-}
-
-export interface SurveyedFile {
-  readonly sizeBytes: number
-  /** When the file last changed, in ms since 1970. */
-  readonly changedAt: number
-}
-
-/**
- * A sample of a service's files. `read` streams the sample to `sink`, and returns the total size of the sampled files.
- */
-export interface Sample {
-  read(sink: Sink): Async<number>
 }
 
 export interface CaptureContext {

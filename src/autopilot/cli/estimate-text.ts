@@ -26,14 +26,13 @@ const columns: readonly Column<Row>[] = [
 /** Explains how the amount of data that changes between two backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
   backups: 'The amount of changed data per backup was measured from earlier backups',
-  times: 'The amount of changed data was roughly estimated from file modification times',
   assumed: `The amount of changed data is assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
 
 /** Formats the estimate of the space that backups need as a table, with notes on its accuracy and a recommendation. */
 export function estimateText(
   services: readonly ServiceEstimate[],
-  {destinations = [], recommendation, total}: Pick<StorageEstimate, 'destinations' | 'recommendation' | 'total'>,
+  {advice, destinations = [], total}: Pick<StorageEstimate, 'advice' | 'destinations' | 'total'>,
 ): string {
   if (services.length === 0) return 'there are no backups whose size can be estimated'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
@@ -51,7 +50,7 @@ export function estimateText(
     ...notes,
     ...guestNotes(services),
     ...downloadLines(destinations),
-    ...(recommendation === undefined ? [] : [recommendation.text]),
+    ...advice,
   ].join('\n')
 }
 

@@ -1,5 +1,5 @@
-import {err, ok, type Result} from 'neverthrow'
-import {ASSUMED_CHANGE, schedulePositions, replacedByShare, type StorageNeed} from '../catalog/forecast.js'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {ASSUMED_CHANGE, type StorageNeed} from '../catalog/forecast.js'
 import {runIn} from '../../domain/backup/autopilot-mark.js'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
@@ -17,8 +17,8 @@ const ASSUMED_RATIO = 0.5
 export interface GuestNeed {
   readonly node: string
   readonly need: StorageNeed
-  /** Times of the backups that the autopilot has made, in ms since 1970. */
-  readonly times: readonly number[]
+  /** The number of backups that the autopilot has made. */
+  readonly existing: number
 }
 
 /** Estimates the storage for backups of guests from the sizes of existing backups. */
@@ -28,44 +28,24 @@ export class GuestSizes extends Service {
   private guestList: ReturnType<Inventory['current']> | undefined
   private all: ReturnType<BackupInventoryService['list']> | undefined
 
-  async read(service: ServiceSettings, intervalMs: number): Promise<Result<GuestNeed, Failure>> {
+  read(service: ServiceSettings): ResultAsync<GuestNeed, Failure> {
     // With many guests, listing all guests and backups once is much faster than one request per guest.
     this.guestList ??= this.cluster.current({})
     this.all ??= this.inventory.list()
-    const guest = (await this.guestList).andThen(({guests}) => resolveGuest(guests, ...guestSelector(service)))
-    if (guest.isErr()) return err(guest.error)
-    const listed = await this.all
-    if (listed.isErr()) return err(listed.error)
-    const backups = listed.value.backups.filter(({vmid}) => vmid === guest.value.vmid).reverse()
-    const times = backups.flatMap(({notes, time}) => (runIn(notes, service.name) === undefined ? [] : Date.parse(time)))
-    // Ignore backups on a Proxmox Backup Server, because it reports the size of the disks instead of the space used.
-    const archives = backups.filter(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
-    const places = schedulePositions(
-      archives.map(({time}) => Date.parse(time)),
-      intervalMs,
-    )
-    const {diskBytes = 0, diskUsedBytes} = guest.value
-    const sizeBytes = diskUsedBytes ?? diskBytes
-    const [first, last] = [archives[0]?.sizeBytes, archives.at(-1)?.sizeBytes]
-    const archiveBytes = last ?? sizeBytes * ASSUMED_RATIO
-    const distance = places.at(-1) ?? 0
-    const growth = distance === 0 ? 0 : (archiveBytes - (first ?? archiveBytes)) / distance
-    // Count the backup intervals (days, for a daily schedule) between the autopilot's first and latest backup of this
-    // guest.
-    const place = Math.max(0, schedulePositions(times, intervalMs).at(-1) ?? 0)
-    return ok({
-      node: guest.value.node,
-      times,
-      need: {
-        sizeBytes,
-        changes: 'assumed',
-        place,
-        archiveBytes,
-        archiveGrowth: growth,
-        chunkBytes: archiveBytes,
-        chunkGrowth: growth,
-        replaced: replacedByShare(ASSUMED_CHANGE.guests, archiveBytes),
-      },
+    const {all, guestList} = this
+    return safeTry(async function* () {
+      const {guests} = yield* await guestList
+      const guest = yield* resolveGuest(guests, ...guestSelector(service))
+      const backups = (yield* all).backups.filter(({vmid}) => vmid === guest.vmid)
+      // Ignore backups on a Proxmox Backup Server, because it reports the size of the disks instead of the space used.
+      const newest = backups.find(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
+      const sizeBytes = guest.diskUsedBytes ?? guest.diskBytes ?? 0
+      const backupBytes = newest?.sizeBytes ?? sizeBytes * ASSUMED_RATIO
+      return ok<GuestNeed>({
+        node: guest.node,
+        existing: backups.filter(({notes}) => runIn(notes, service.name) !== undefined).length,
+        need: {sizeBytes, backupBytes, changedBytes: backupBytes * ASSUMED_CHANGE.guests, changes: 'assumed'},
+      })
     })
   }
 }

@@ -3,24 +3,24 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {
-  guestNeedInRestic,
-  storageUse,
-  type ChangeBasis,
-  type StorageNeed,
-  type StorageUse,
-} from '../catalog/forecast.js'
+import {guestNeedInRestic, storageUse, type StorageNeed, type StorageUse} from '../catalog/forecast.js'
 import type {Async} from '../catalog/payload.js'
 import {backupStorage} from '../destinations/proxmox-storage/storage-choice.js'
 import {ClusterReads} from '../hypervisors/proxmox/reads.js'
-import {forecastDestinations, keepOptions, recordedNeed, timesAt, type DestinationForecast} from '../jobs/forecast.js'
+import {
+  forecastDestinations,
+  keepOptions,
+  receiptsAt,
+  recordedNeed,
+  spaceWarning,
+  type DestinationForecast,
+} from '../jobs/forecast.js'
 import {scanTarget} from '../jobs/scan.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {isInCluster, PRIMARY, primaryTarget} from '../settings/target.js'
+import {isInCluster, primaryTarget} from '../settings/target.js'
 import {GuestSizes} from './guests.js'
-import {METHODS, recommend, type Methods, type Recommendation} from './recommendation.js'
+import {METHODS, recommend, type Methods} from './recommendation.js'
 import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
-import {measureRatios} from './sample.js'
 
 export interface ServiceEstimate extends Methods {
   readonly service: string
@@ -29,7 +29,7 @@ export interface ServiceEstimate extends Methods {
   readonly sizeBytes: number
   /** The number of backups that exist now, and the maximum number that retention will keep. */
   readonly backups: {readonly now: number; readonly full: number}
-  readonly changes: ChangeBasis
+  readonly changes: StorageNeed['changes']
   /** The space that copies in a restic repository would need. Only set for guests. */
   readonly resticCopies?: StorageUse
   /** The storage and node that receive the backups. Only set for guests. */
@@ -44,16 +44,14 @@ export interface StorageEstimate {
   readonly rooms: readonly StorageCapacity[]
   /** Space forecasts for the backup folders and restic repositories. Absent if there are none. */
   readonly destinations?: readonly DestinationForecast[]
-  readonly recommendation?: Recommendation
+  /** Sentences that say where the backups will not fit, and which storage methods suit them. */
+  readonly advice: readonly string[]
 }
 
 export interface EstimateOptions {
   readonly signal: AbortSignal
   readonly onStart?: (service: string) => void
-  /**
-   * Makes the storage estimate faster by not reading file contents or listing backups. Data that has never been backed
-   * up is then assumed to be incompressible.
-   */
+  /** Uses the recorded sizes where they exist, instead of listing the files and backups again. */
   readonly isQuick?: boolean
 }
 
@@ -69,7 +67,7 @@ export class StorageEstimates {
 
   /**
    * Estimates the backup storage for all services. They are measured one at a time, because measuring one already
-   * saturates the disk and the CPU.
+   * saturates the disk.
    */
   async all(
     services: readonly ServiceSettings[],
@@ -81,24 +79,16 @@ export class StorageEstimates {
     }
     const results = await fanOut(services, ({name}) => name, estimate, {parallel: 1, signal})
     const estimates = results.flatMap((result) => (result.ok ? result.value : []))
-    const {backend, server} = this.autopilot.settings.backup
     const total = totalOf(estimates)
     const destinations = await forecastDestinations(this.autopilot, this.#needs)
-    const space = destinations.find(({destination}) => destination === PRIMARY)?.space
     const rooms = await this.#rooms(estimates)
-    const advice = recommend(total, space && {path: space.folder, bytes: space.availableBytes}, [
-      backend,
-      server && 'pbs',
-    ])
-    const shortages = rooms.flatMap((capacity) => (capacity.missingBytes === undefined ? [] : shortageText(capacity)))
-    const texts = [...shortages, ...(advice === undefined ? [] : [advice.text])]
-    return {
-      results,
-      total,
-      rooms,
-      ...(destinations.length > 0 && {destinations}),
-      ...(texts.length > 0 && {recommendation: {...advice, text: texts.join('\n')}}),
-    }
+    const warnings = destinations.flatMap((forecast) => spaceWarning(forecast) ?? [])
+    const advice = [
+      ...rooms.filter(({missingBytes}) => missingBytes !== undefined).map(shortageText),
+      ...warnings.map(({message}) => `Keep fewer backups or use a larger disk, because ${message}.`),
+      ...recommend(total),
+    ]
+    return {results, total, rooms, ...(destinations.length > 0 && {destinations}), advice}
   }
 
   async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {
@@ -112,8 +102,8 @@ export class StorageEstimates {
 
   #files(service: ServiceSettings, isQuick: boolean): Async<ServiceEstimate> {
     return fileNeed(this.autopilot, service, isQuick).map((need) => {
-      const times = timesAt(this.autopilot, primaryTarget(this.autopilot.settings, service))
-      const {archives, chunks, ...rest} = this.#sum(service, need, times)
+      const receipts = receiptsAt(this.autopilot, primaryTarget(this.autopilot.settings, service))
+      const {archives, chunks, ...rest} = this.#sum(service, need, receipts.length)
       return {...rest, files: archives, restic: chunks}
     })
   }
@@ -121,14 +111,14 @@ export class StorageEstimates {
   async #guest(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return err(pve.error)
-    const read = await pve.value.service(GuestSizes).read(service, keepOptions(this.autopilot).intervalMs)
+    const read = await pve.value.service(GuestSizes).read(service)
     if (read.isErr()) return err(read.error)
-    const {need, node, times} = read.value
-    const {archives, chunks, ...rest} = this.#sum(service, need, times)
+    const {existing, need, node} = read.value
+    const {archives, chunks, ...rest} = this.#sum(service, need, existing)
     const {backup} = this.autopilot.settings
     const storage =
       service.storage ?? (await backupStorage(ClusterReads.of(pve.value, this), backup, {node})).unwrapOr(undefined)
-    const resticCopies = storageUse(guestNeedInRestic(need), times, keepOptions(this.autopilot)).chunks
+    const resticCopies = storageUse(guestNeedInRestic(need), existing, keepOptions(this.autopilot)).chunks
     return ok({
       ...rest,
       vzdump: archives,
@@ -138,9 +128,9 @@ export class StorageEstimates {
     })
   }
 
-  #sum({name, type}: ServiceSettings, need: StorageNeed, times: readonly number[]) {
+  #sum({name, type}: ServiceSettings, need: StorageNeed, existing: number) {
     this.#needs.set(name, need)
-    const {archives, backups, chunks} = storageUse(need, times, keepOptions(this.autopilot))
+    const {archives, backups, chunks} = storageUse(need, existing, keepOptions(this.autopilot))
     return {service: name, type, sizeBytes: need.sizeBytes, backups, changes: need.changes, archives, chunks}
   }
 }
@@ -153,9 +143,8 @@ function fileNeed(autopilot: Autopilot, service: ServiceSettings, isQuick: boole
     // Ignore a missing backup folder, because users might want a size estimate before they set up a backup disk.
     if (scanned.isErr() && scanned.error.kind !== 'config-invalid') return err(scanned.error)
 
-    const survey = yield* autopilot.drivers.source(service).survey?.() ?? ok(undefined)
-    const ratios = survey === undefined || isQuick ? undefined : yield* measureRatios(autopilot, survey)
-    const need = recordedNeed(autopilot, service, survey && {...survey, ...(ratios && {ratios})})
+    const sizeBytes = yield* autopilot.drivers.source(service).survey?.() ?? ok(undefined)
+    const need = recordedNeed(autopilot, service, sizeBytes)
     const {name} = service
     return need === undefined
       ? fail('not-found', `${name} has no backup yet`, {hint: `To make one: homelab autopilot backup run ${name}`})

@@ -6,19 +6,18 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
 import {ALL_SERVICES, type FindingScope} from '../catalog/findings.js'
 import {
+  changedOver,
   estimateStorageNeed,
   guestNeedInRestic,
-  schedulePositions,
   storageUse,
   type KeepOptions,
-  type CurrentData,
   type StorageNeed,
 } from '../catalog/forecast.js'
 import {monthlyReadBack} from '../catalog/read-back.js'
 import type {FindingDraft, Receipt} from '../catalog/records.js'
 import {backupInterval} from '../catalog/schedule.js'
 import {assess} from '../catalog/verdict.js'
-import type {AutopilotSettings, DestinationSettings, ServiceSettings} from '../settings/settings.js'
+import type {DestinationSettings, ServiceSettings} from '../settings/settings.js'
 import {copyTargets, isInCluster, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 import {isFolderResponsive, freeBytes} from '../state/backup-folder.js'
 import {reportFindings} from './findings.js'
@@ -54,36 +53,28 @@ export interface DestinationForecast {
 }
 
 /** Returns the schedule and the retention policy of a destination, by default of the primary one. */
-export function keepOptions(
-  {settings, timing}: {readonly settings: AutopilotSettings; readonly timing: {now(): number}},
-  destination?: DestinationSettings,
-): KeepOptions & {readonly now: number} {
-  const now = timing.now()
+export function keepOptions({settings, timing}: Autopilot, destination?: DestinationSettings): KeepOptions {
   const {backup, timeZone} = settings
   const schedule = destination?.schedule ?? backup.schedule
-  const intervalMs = backupInterval({backup: {...backup, schedule}, timeZone}, now) * 1000 || DAY_MS
+  const intervalMs = backupInterval({backup: {...backup, schedule}, timeZone}, timing.now()) * 1000 || DAY_MS
   const retention = destination?.prune === false ? {} : (destination?.backup ?? backup).retention
-  return {intervalMs, now, retention, timeZone}
+  return {intervalMs, retention}
 }
 
-/** Returns the times of a service's recorded backups at one destination, oldest first. */
-export function timesAt(autopilot: Autopilot, target: Target): number[] {
-  return receiptsAt(autopilot, target).map(({time}) => time)
-}
-
-function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
+/** Returns the receipts of a service's existing backups at one destination, oldest first. */
+export function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
   const existing = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
   return existing.map(({receipt}) => receipt).sort((a, b) => a.time - b.time)
 }
 
 /**
  * Estimates how much storage a service's backups need, from its recorded backups. Returns undefined if it has none and
- * its current size (`present`) is not given.
+ * its current size is not given.
  */
 export function recordedNeed(
   autopilot: Autopilot,
   service: ServiceSettings,
-  present?: CurrentData,
+  sizeBytes?: number,
 ): StorageNeed | undefined {
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
@@ -96,7 +87,7 @@ export function recordedNeed(
       .flatMap(({addedBytes, run}) => (addedBytes === undefined ? [] : [[run, addedBytes] as const])),
   )
   const history = backups.map((receipt) => ({...defined({addedBytes: added.get(receipt.run)}), ...receipt}))
-  return estimateStorageNeed(history, present, keepOptions(autopilot))
+  return estimateStorageNeed(history, sizeBytes)
 }
 
 /**
@@ -140,14 +131,14 @@ async function forecastDestination(
     }
 
     const need = isInCluster(target.service) ? guestNeedInRestic(known) : known
-    const times = timesAt(autopilot, target)
-    const intervals = options.intervalMs / keepOptions(autopilot).intervalMs
-    const {archives, chunks} = storageUse(rescheduled(need, intervals, times, options), times, options)
+    const existing = receiptsAt(autopilot, target).length
+    // A destination with its own schedule receives the changes of several backups at once.
+    const added = changedOver(need, options.intervalMs / keepOptions(autopilot).intervalMs)
+    const {archives, chunks} = storageUse({...need, changedBytes: added}, existing, options)
     const {nowBytes} = deduplicates ? chunks : archives
-    const added = need.replaced(intervals) + Math.max(0, need.chunkGrowth) * intervals
     sum.now += nowBytes
-    sum.used += times.length === 0 ? 0 : nowBytes
-    sum.archives += Math.round(archives.fullBytes + need.archiveBytes)
+    sum.used += existing === 0 ? 0 : nowBytes
+    sum.archives += Math.round(archives.fullBytes + need.backupBytes)
     sum.chunks += Math.round(chunks.fullBytes + added)
     sum.added += added
   }
@@ -175,22 +166,6 @@ async function forecastDestination(
   const availableBytes = free + sum.used
   const missingBytes = neededBytes - availableBytes
   return {...forecast, space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}}
-}
-
-/** Adjusts a storage estimate for a destination that receives copies on its own schedule. */
-function rescheduled(
-  need: StorageNeed,
-  intervals: number,
-  times: readonly number[],
-  {intervalMs}: KeepOptions,
-): StorageNeed {
-  return {
-    ...need,
-    place: schedulePositions(times, intervalMs).at(-1) ?? 0,
-    archiveGrowth: need.archiveGrowth * intervals,
-    chunkGrowth: need.chunkGrowth * intervals,
-    replaced: (distance) => need.replaced(distance * intervals),
-  }
 }
 
 /** Returns the free bytes on the disk of a folder that may not exist yet; undefined if the disk does not respond. */

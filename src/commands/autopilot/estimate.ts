@@ -7,7 +7,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
   static override summary = 'Estimate how much storage the backups need.'
   static override description = [
     'Compares the storage needed for compressed archives with the storage needed for restic or Proxmox Backup Server. Each estimate of backup storage shows two sizes: the size today, and the size once the retention policy keeps its maximum number of backups.',
-    "The command reads a sample of each service's files to measure compression and duplicate data, and takes the rate of change from earlier backups. For a remote repository, it also shows how much verification downloads per month. Estimating creates no backup, and the `pre` and `post` hooks do not run.",
+    "The command adds up the sizes of each service's files, and takes the compression and the rate of change from earlier backups. For a remote repository, it also shows how much verification downloads per month. Estimating creates no backup, and the `pre` and `post` hooks do not run.",
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override args = serviceArgs

@@ -32,7 +32,6 @@ describe('the backend that autopilot init writes', () => {
     const {backend, stderr} = await init()
     expect(backend).to.equal('restic')
     expect(stderr).to.contain(at('backups/restic.password')).and.to.contain('recovery-kit')
-    expect(stderr).to.contain('enough to back up about')
   })
 
   it('a recovery kit printed before the first service is added contains the copy password and the signing key', async () => {

@@ -141,6 +141,7 @@ describe('dashboard', () => {
         all: async () => ({
           results: [{target: HOSTILE, ok: false, error: failure('not-found', HOSTILE)}],
           total: {},
+          advice: [],
         }),
       })
     credentials = new MemoryCredentials(TOKEN)
@@ -377,7 +378,7 @@ describe('dashboard', () => {
       timing: new FakeClock(NOW),
     })
       .with(ClusterWatch, {read: () => okAsync(cluster)})
-      .with(StorageEstimates, {all: async () => ({results: [], total: {}})})
+      .with(StorageEstimates, {all: async () => ({results: [], total: {}, advice: []})})
     app = dashboard(copied, site)
     expect(await read('/'))
       .to.contain('scope="col">Copy: &lt;img')

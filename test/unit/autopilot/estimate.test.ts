@@ -1,106 +1,55 @@
 import {expect} from 'chai'
 import {shortageText, storageCapacities} from '../../../src/autopilot/estimate/capacity.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {
-  positionsAtFullRetention,
-  estimateStorageNeed,
-  schedulePositions,
-  storageUse,
-  type CurrentData,
-} from '../../../src/autopilot/catalog/forecast.js'
+import {estimateStorageNeed, storageUse, type StorageNeed} from '../../../src/autopilot/catalog/forecast.js'
 import {recommend} from '../../../src/autopilot/estimate/recommendation.js'
 import type {Retention} from '../../../src/domain/backup/retention.js'
 
 const DAY = 86_400_000
-const NOW = Date.UTC(2026, 0, 31, 3, 30)
-const MIB = 1024 * 1024
-const GIB = 1024 * MIB
-
-const CLOCK = {intervalMs: DAY, now: NOW}
-
-/** Returns the receipts of nightly backups, from their sizes and the bytes that they added. */
-const nights = (...backups: readonly (readonly [sizeBytes: number, addedBytes?: number])[]) =>
-  backups.map(([sizeBytes, addedBytes], index) => ({
-    time: NOW - (backups.length - 1 - index) * DAY,
-    sizeBytes,
-    ...(addedBytes !== undefined && {addedBytes}),
-  }))
+const GIB = 1024 ** 3
 
 describe('storage estimates', () => {
-  it('the estimate treats backups from one day like backups from several days', () => {
-    expect(schedulePositions([NOW, NOW + 5, NOW + DAY, NOW + 4 * DAY], DAY)).to.deep.equal([0, 1, 2, 5])
+  const need: StorageNeed = {sizeBytes: 2000, backupBytes: 1000, changedBytes: 100, changes: 'backups'}
+  const forecast = (retention: Retention, existing = 0) => storageUse(need, existing, {intervalMs: DAY, retention})
+
+  it('counts as many backups as the retention policy keeps, or those of a year without one', () => {
+    expect(forecast({daily: 7, weekly: 4}).backups.full).to.equal(11)
+    expect(forecast({}, 5).backups.full).to.equal(370)
   })
 
-  it('the estimate counts as many backups as the retention policy keeps', () => {
-    const kept = (times: readonly number[], retention: Retention): number[] =>
-      positionsAtFullRetention(times, {intervalMs: DAY, retention, timeZone: 'UTC'})
-    expect(kept([NOW], {last: 3})).to.deep.equal([0, 1, 2])
-    // They are full already.
-    expect(kept([NOW, NOW + 1, NOW + 2], {last: 3})).to.deep.equal([0, 1, 2])
-    expect(kept([NOW], {daily: 7, weekly: 4})).to.have.length(11)
-    expect(kept([NOW], {})).to.have.length(366)
-  })
-
-  it('adds up the growth and the replaced data that earlier backups have recorded', () => {
-    const history = nights([200, 200], [300, 150], [400, 150])
-    const need = estimateStorageNeed(history, undefined, CLOCK)!
-    const options = {...CLOCK, retention: {last: 4}, timeZone: 'UTC'}
-    const times = history.map(({time}) => time)
-    expect(need.changes).to.equal('backups')
-    expect(storageUse(need, times, options)).to.deep.equal({
+  it('counts each archive in full, but only the changes of deduplicated backups', () => {
+    expect(forecast({last: 4}, 3)).to.deep.equal({
       backups: {now: 3, full: 4},
-      archives: {nowBytes: 900, fullBytes: 1400},
-      chunks: {nowBytes: 500, fullBytes: 650},
+      archives: {nowBytes: 3000, fullBytes: 4000},
+      chunks: {nowBytes: 1200, fullBytes: 1300},
     })
+  })
+
+  it('expects more changes between backups that are further apart, up to a full backup', () => {
+    expect(forecast({weekly: 2}).chunks.fullBytes).to.equal(1265)
+    expect(forecast({yearly: 2}).chunks.fullBytes).to.equal(2000)
   })
 
   it('does not expect a single import to happen every night', () => {
-    expect(estimateStorageNeed(nights([10, 10], [9000, 8990]), undefined, CLOCK)).to.include({
-      archiveGrowth: 0,
-      changes: 'assumed',
-    })
-    const later = estimateStorageNeed(nights([10, 10], [9000, 8990], [9000, 0]), undefined, CLOCK)!
-    expect([later.chunkGrowth, later.replaced(30)]).to.deep.equal([0, 0])
+    const after = (...added: number[]) =>
+      estimateStorageNeed(added.map((addedBytes) => ({sizeBytes: 9000, addedBytes})))
+    expect(after(500, 8000)).to.include({changes: 'assumed', changedBytes: 18})
+    expect(after(500, 8000, 10, 30)).to.include({changes: 'backups', changedBytes: 20})
   })
 
-  it('takes the compression from the newest archive, unless it was measured', () => {
-    const history = [{time: NOW, sizeBytes: 100, storedBytes: 25}]
-    expect(estimateStorageNeed(history, {sizeBytes: 200}, CLOCK)).to.include({archiveBytes: 50, chunkBytes: 50})
-    const measured = {sizeBytes: 200, ratios: {archive: 0.5, chunks: 0.1}}
-    expect(estimateStorageNeed(history, measured, CLOCK)).to.include({archiveBytes: 100, chunkBytes: 20})
-    expect(estimateStorageNeed([], undefined, CLOCK)).to.equal(undefined)
+  it('takes the compression from the newest archive', () => {
+    expect(estimateStorageNeed([{sizeBytes: 100, storedBytes: 25}], 200)).to.include({backupBytes: 50})
+    expect(estimateStorageNeed([], 200)).to.include({backupBytes: 200})
+    expect(estimateStorageNeed([])).to.equal(undefined)
   })
 
-  it('uses the modification times of files, unless most files were just copied', () => {
-    const changed = (...daysAgo: readonly number[]): CurrentData => ({
-      sizeBytes: daysAgo.length * 10,
-      files: daysAgo.map((days) => ({changedAt: NOW - days * DAY, sizeBytes: 10})),
-    })
-    const {changes, replaced} = estimateStorageNeed([], changed(0.5, 1.5, 99, 99, 99), CLOCK)!
-    expect([changes, replaced(1), replaced(2), replaced(3)]).to.deep.equal(['times', 10, 20, 20])
-    expect(estimateStorageNeed([], changed(0.1, 0.2, 9), CLOCK)?.changes).to.equal('assumed')
-  })
-
-  it('the estimate recommends the backend that saves much space or fits on the disk', () => {
-    const use = (fullBytes: number): {nowBytes: number; fullBytes: number} => ({nowBytes: 0, fullBytes})
-    const choose = (files: number, restic: number, bytes: number) =>
-      recommend({files: use(files * GIB), restic: use(restic * GIB)}, {path: '/mnt/backups', bytes: bytes * GIB})
-    expect(choose(10, 2, 100)).to.deep.equal({
-      files: 'restic',
-      text: 'Use restic for files: backups need 2 GiB, compared with 10 GiB as tar archives; /mnt/backups has 100 GiB available.',
-    })
-    expect(choose(10, 9, 100)?.files).to.equal('files')
-    expect(choose(10, 9, 10)?.files).to.equal('files')
-    expect(choose(10, 9, 9.5)?.files).to.equal('restic')
-    expect(choose(10, 9, 5)?.text).to.match(
-      /^Keep fewer backups .* need 9 GiB, but \/mnt\/backups has only 5 GiB available/,
-    )
-    expect(recommend({vzdump: use(10), pbs: use(2)})?.guests).to.equal('pbs')
-    expect(recommend({})).to.equal(undefined)
-    const both = {files: use(10), restic: use(2), vzdump: use(10), pbs: use(2)}
-    expect(recommend(both, undefined, ['restic', 'pbs'])?.text).to.match(
-      /^Keep restic .*\nKeep the Proxmox Backup Server /,
-    )
+  it('recommends deduplication only if it saves much space', () => {
+    const use = (gib: number) => ({nowBytes: 0, fullBytes: gib * GIB})
+    expect(recommend({files: use(10), restic: use(2), vzdump: use(10), pbs: use(9)})).to.deep.equal([
+      'For files, restic is the better choice: backups need about 2 GiB, compared with 10 GiB as archives.',
+      'For guests, archives are enough: a Proxmox Backup Server would save little space.',
+    ])
+    expect(recommend({})).to.deep.equal([])
   })
 })
 

@@ -1,12 +1,10 @@
-import {Readable} from 'node:stream'
 import {expect} from 'chai'
-import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
 import type {Listing} from '../../../src/autopilot/catalog/destination.js'
 import {markOf} from '../../../src/domain/backup/autopilot-mark.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
-import type {Survey} from '../../../src/autopilot/catalog/source.js'
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
 import {StorageEstimates} from '../../../src/autopilot/estimate/storage.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
@@ -20,14 +18,6 @@ const DAY = 86_400_000
 const NOW = Date.UTC(2026, 0, 31, 12)
 const photos: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: ['/srv'], exclude: []}
 const db: ServiceSettings = {...photos, name: 'db', type: 'vm', paths: []}
-
-const survey: Survey = {
-  sizeBytes: 4 * MIB,
-  files: [],
-  sample: () => ({
-    read: (sink) => ResultAsync.fromSafePromise(sink(Readable.from([Buffer.alloc(1024)]))).map(() => 1024),
-  }),
-}
 
 describe('the storage needed for backups', () => {
   /** The size of each backup and the data that it added, in MiB, by the number of days ago. */
@@ -52,7 +42,7 @@ describe('the storage needed for backups', () => {
 
   class ListingDrivers {
     source({type}: ServiceSettings) {
-      return type === 'plugin' ? {} : {survey: () => okAsync(survey)}
+      return type === 'plugin' ? {} : {survey: () => okAsync(4 * MIB)}
     }
 
     destination() {
@@ -90,7 +80,7 @@ describe('the storage needed for backups', () => {
 
   it('the estimate uses the receipts of earlier backups', async () => {
     stored = {3: [2, 2], 2: [3, 1], 1: [4, 1]}
-    expect(await estimate()).to.equal('backups 3 4 9 14 4 5')
+    expect(await estimate()).to.equal('backups 3 4 12 16 6 7')
   })
 
   it('the estimate uses assumptions without backups, even before a folder is configured', async () => {
@@ -108,7 +98,7 @@ describe('the storage needed for backups', () => {
     expect(await estimate(plugin)).to.equal('assumed 1 4 8 32 8 8')
   })
 
-  it('the estimate for a guest is the size of its archives, or half of its disks without any', async () => {
+  it('the estimate for a guest is the size of its newest archive, or half of its disks without any', async () => {
     const archive = (days: number, sizeMib: number, more: object = {}) => ({
       time: new Date(NOW - days * DAY).toISOString(),
       sizeBytes: sizeMib * MIB,
@@ -121,7 +111,7 @@ describe('the storage needed for backups', () => {
       ...[archive(1, 30), archive(2, 20, {notes: 'by hand'}), archive(3, 10)],
       ...[archive(4, 99, {format: 'pbs-vm'}), archive(5, 1 / MIB)],
     ]
-    expect(await estimate(db)).to.equal('assumed 4 4 40 40 32.4 32.4')
+    expect(await estimate(db)).to.equal('assumed 4 4 120 120 31.8 31.8')
     guestBackups = []
     expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
   })
@@ -133,7 +123,7 @@ describe('the storage needed for backups', () => {
 
   it('the estimates of all services are added up and compared with the free space', async () => {
     const started: string[] = []
-    const {recommendation, results, total} = await (
+    const {advice, results, total} = await (
       await estimates()
     ).all([photos, {...photos, name: 'music'}, db], {
       signal: new AbortController().signal,
@@ -143,6 +133,6 @@ describe('the storage needed for backups', () => {
     expect(results.map((result) => result.ok && result.value.service)).to.deep.equal(started)
     expect(total.files).to.deep.equal({nowBytes: 2 * 4 * MIB, fullBytes: 2 * 16 * MIB})
     expect(total.vzdump).to.deep.equal({nowBytes: 50 * MIB, fullBytes: 200 * MIB})
-    expect(recommendation).to.include({files: 'restic', guests: 'pbs'})
+    expect(advice.join(' ')).to.match(/restic is the better choice.*Backup Server is the better choice/)
   })
 })

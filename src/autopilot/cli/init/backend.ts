@@ -1,11 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type {BaseCommand} from '../../../cli/base-command.js'
-import {formatSize} from '../../../domain/text/size.js'
-import {estimateStorageNeed, storageUse} from '../../catalog/forecast.js'
 import type {DraftChoices} from '../../file/draft.js'
 import {passwordFile} from '../../destinations/restic/login.js'
-import {freeSpace, keepOptions} from '../../jobs/forecast.js'
 import type {Programs} from '../../programs/program.js'
 import {repositoryAddress, withoutLogin} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings} from '../../settings/settings.js'
@@ -138,19 +135,4 @@ export async function passwordLines(
   }
 
   return lines
-}
-
-/**
- * Describes how much data the backup folder can hold. Used instead of a size estimate if the config file has no
- * file-based services yet.
- */
-export async function capacityLine(settings: AutopilotSettings, now: number): Promise<string | undefined> {
-  const {backend, root} = settings.backup
-  const free = root === undefined ? undefined : await freeSpace(root)
-  if (free === undefined || free === 0) return undefined
-  const options = keepOptions({settings, timing: {now: () => now}})
-  const {archives, chunks} = storageUse(estimateStorageNeed([], {sizeBytes: free}, options)!, [], options)
-  const neededBytes = backend === 'restic' ? chunks.fullBytes : archives.fullBytes + free
-  const fitting = Math.round(free * (free / neededBytes))
-  return `${root} has ${formatSize(free)} free: with this retention policy, that is enough to back up about ${formatSize(fitting)} of files`
 }

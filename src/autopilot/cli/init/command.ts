@@ -23,7 +23,6 @@ import {prepareDestination, sharedDiskWarning} from '../add/copy.js'
 import {checkGuestCopies} from '../add/guest-copies.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {reportSpace, reportUncovered} from '../findings.js'
-import {capacityLine} from './backend.js'
 import type {ChoiceFlags, Topic} from './choices.js'
 import {DiscoveryCommand} from './discovery-command.js'
 import {firstBackupArgs, jobLines} from './jobs.js'
@@ -110,13 +109,12 @@ export abstract class InitCommand extends DiscoveryCommand {
     await reportUncovered(this, await uncoveredData(settings.services, this.programs))
     if (settings.backup.root === undefined) return
     const services = settings.services.filter((service) => service.backup && !isInCluster(service))
+    if (services.length === 0) return
     this.progress.start('estimate the size of the file backups')
-    const estimates = services.length === 0 ? undefined : (await this.openWith(settings, 'read')).part(StorageEstimates)
-    const {destinations = []} = (await estimates?.all(services, {signal: this.signal, isQuick: true})) ?? {}
+    const estimates = (await this.openWith(settings, 'read')).part(StorageEstimates)
+    const {destinations = []} = await estimates.all(services, {signal: this.signal, isQuick: true})
     this.progress.stop()
-    const isKnown = destinations.some(({neededBytes}) => neededBytes !== undefined)
-    const lines = isKnown ? await reportSpace(this, destinations) : [await capacityLine(settings, this.runtime.now())]
-    for (const line of lines) if (line !== undefined) this.note(line)
+    for (const line of await reportSpace(this, destinations)) this.note(line)
   }
 
   /** Asks for the SMTP password. Returns undefined if a flag names its file, or if the server needs none. */

@@ -15,7 +15,7 @@ const MAX_AGE_MS = 5 * 60_000
 /** The dashboard data that is too slow to compute during a request. */
 export class SlowFacts {
   /**
-   * The storage space that each backup method would need. Measuring this reads samples of the data, so it is done only
+   * The storage space that each backup method would need. Measuring this lists all files, so it is done only
    * once a day and after the settings change.
    */
   readonly estimate: BackgroundValue<StorageEstimate>

@@ -65,10 +65,10 @@ export function StoragePage({clock, cluster, estimate}: StorageProps) {
  * Shows how much space each service's backups need. The table has the current size, and the expected size once the
  * retention limit is reached.
  */
-function EstimateTable({recommendation, results}: StorageEstimate) {
+function EstimateTable({advice, results}: StorageEstimate) {
   return (
     <>
-      {recommendation?.text.split('\n').map((text) => (
+      {advice.map((text) => (
         <p>{text}</p>
       ))}
       <table class="cards">

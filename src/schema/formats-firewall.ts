@@ -1,5 +1,5 @@
-import {isIPv4, isIPv6} from 'node:net'
-import {bits, withoutHostBits} from '../domain/entry/cidr.js'
+import {withoutHostBits} from '../domain/entry/cidr.js'
+import {parseIp} from '../domain/text/ip-address.js'
 import type {FormatCheck, FormatTable} from './format-check.js'
 import {CONNTRACK_HELPERS, ICMP_TYPES, PROTOCOLS, SERVICE_NAMES} from './network-services.js'
 
@@ -14,7 +14,13 @@ function completed(text: string): string {
   return /^\d{1,3}(?:\.\d{1,3}){0,2}$/.test(text) ? [...text.split('.'), '0', '0', '0'].slice(0, 4).join('.') : text
 }
 
-const isAddress = (text: string): boolean => isIPv4(text) || (isIPv6(text) && !text.includes('%'))
+const isAddress = (text: string): boolean => parseIp(text) !== undefined && !text.includes('%')
+
+/** Returns the bits of a valid address as text, which is how Proxmox compares and prints them. */
+function bits(address: string): string {
+  const bytes = parseIp(address)!.value.toByteArray()
+  return bytes.map((byte) => byte.toString(2).padStart(8, '0')).join('')
+}
 
 /**
  * Returns the error for an invalid address, network or range. Proxmox's address parser refuses host bits below the

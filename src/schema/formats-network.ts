@@ -1,4 +1,5 @@
 import {isIPv4, isIPv6} from 'node:net'
+import {netmask} from '../domain/text/ip-address.js'
 import {either, type FormatCheck, type FormatTable, matching} from './format-check.js'
 
 const isPlainIPv6 = (value: string): boolean => isIPv6(value) && !value.includes('%')
@@ -19,12 +20,7 @@ const isCidr4 = (value: string): boolean => isNetwork(value, isIPv4, 32)
 const isCidr6 = (value: string): boolean => isNetwork(value, isPlainIPv6, 128)
 const isIp = (value: string): boolean => isIPv4(value) || isPlainIPv6(value)
 
-const NETMASKS = new Set(
-  Array.from({length: 33}, (_, bits) => {
-    const mask = bits === 0 ? 0 : (0xff_ff_ff_ff << (32 - bits)) >>> 0
-    return [24, 16, 8, 0].map((shift) => (mask >>> shift) & 0xff).join('.')
-  }),
-)
+const NETMASKS = new Set(Array.from({length: 33}, (_, prefixLength) => netmask(prefixLength)))
 
 const LABEL = '[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?'
 const DNS_NAME = new RegExp(`^(?:${LABEL}\\.)*${LABEL}$`)

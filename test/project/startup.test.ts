@@ -9,7 +9,9 @@ import {sbomOf, standaloneSbom} from '../../scripts/build/sbom.mjs'
 const TOO_HEAVY = [
   '@inquirer/',
   '@peculiar/',
+  'aws4/',
   'cosmiconfig/dist/loaders.js',
+  'diff/',
   'fdir/',
   'hono/',
   'jq-wasm/',

@@ -1,5 +1,7 @@
 import {expect} from 'chai'
 
+import {wrapProse} from '../../src/cli/output/wrap.js'
+import {differenceLines} from '../../src/cli/resource/plan-text.js'
 import {diskMountedAt} from '../../src/domain/device/disks.js'
 import {createdAt, withoutOrigin} from '../../src/domain/guest-config/origin.js'
 import {encodeSshKeys} from '../../src/domain/guest-config/cloud-init.js'
@@ -25,6 +27,15 @@ describe('a hundred thousand characters of hostile text', function () {
       '\r',
       'disk is slow',
     ])
+  })
+
+  it('hostile text is wrapped quickly', () => {
+    expect(wrapProse(`a ${many('é')}`, 80).split('\n')).to.have.length(2)
+    expect(wrapProse(many('a '), 80, '').split('\n')).to.have.length(LENGTH / 80)
+  })
+
+  it('hostile text is compared quickly in a plan', () => {
+    expect(differenceLines({key: 'notes', before: many('a\n'), after: many('b\n')})).to.have.length.above(LENGTH)
   })
 
   it('hostile text is parsed quickly as an error', () => {

@@ -1,4 +1,4 @@
-import {contains, parseCidr, parseIp} from '../../domain/text/ip-address.js'
+import {parseIp} from '../../domain/text/ip-address.js'
 
 /**
  * A health check with its type-specific settings, which are defined in `checks/`. The built-in "guest is running" check
@@ -15,25 +15,13 @@ export const CANNOT_CHECK = 'cannot check: '
 /** Matches host names that exist only in a local network. */
 const LOCAL_NAME = /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test)$/i
 
-/**
- * Networks that are reachable without an internet connection. 100.64.0.0/10 is used by Tailscale and carrier-grade NAT.
- */
-const PRIVATE = [
-  '10.0.0.0/8',
-  '172.16.0.0/12',
-  '192.168.0.0/16',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '::1/128',
-  'fc00::/7',
-  'fe80::/10',
-].flatMap((network) => parseCidr(network) ?? [])
+/** The ranges of ipaddr.js that are reachable without an internet connection. Tailscale uses `carrierGradeNat`. */
+const LOCAL_RANGES = new Set(['carrierGradeNat', 'linkLocal', 'loopback', 'private', 'uniqueLocal'])
 
 /** True if a host is reached through an internet connection, judging by its name or address. */
 export function isPublic(host: string): boolean {
   const ip = parseIp(host)
-  return ip === undefined ? !LOCAL_NAME.test(host) : !PRIVATE.some((network) => contains(network, ip))
+  return ip === undefined ? !LOCAL_NAME.test(host) : !LOCAL_RANGES.has(ip.value.range())
 }
 
 /** True if a service has at least one health check. Without one, its health is unknown. */

@@ -1,12 +1,13 @@
-const WIDE =
-  /[\u1100-\u115F\u2E80-\u303E\u3041-\u33FF\u3400-\u4DBF\u4E00-\u9FFF\uA000-\uA4CF\uA960-\uA97F\uAC00-\uD7A3\uF900-\uFAFF\uFE30-\uFE6F\uFF00-\uFF60\uFFE0-\uFFE6\u{1F300}-\u{1F64F}\u{1F680}-\u{1F6FF}\u{1F900}-\u{1F9FF}\u{20000}-\u{3FFFD}]|\p{Emoji_Presentation}/u
-const ZERO_WIDTH = /^[\p{Mn}\p{Me}\p{Cf}]+$/u
+import stringWidth from 'string-width'
+
+/** Long text is measured in pieces, because `Intl.Segmenter` takes quadratic time on Node.js 20. */
+const PIECE = /.{1,1000}/gsu
 
 /** Width of a text in terminal cells: two for wide East Asian characters and emoji, none for combining marks. */
 export function textWidth(text: string): number {
   if (isPlain(text)) return text.length
   let width = 0
-  for (const cluster of clusters(text)) width += clusterWidth(cluster)
+  for (const [piece] of text.matchAll(PIECE)) width += stringWidth(piece)
   return width
 }
 
@@ -16,7 +17,7 @@ export function truncate(text: string, width: number): string {
   let used = 0
   let kept = ''
   for (const cluster of clusters(text)) {
-    const next = clusterWidth(cluster)
+    const next = stringWidth(cluster)
     if (used + next > width - 1) break
     used += next
     kept += cluster
@@ -80,10 +81,8 @@ function isPlain(text: string): boolean {
 }
 
 function* clusters(text: string): Iterable<string> {
-  for (const {segment} of new Intl.Segmenter(undefined, {granularity: 'grapheme'}).segment(text)) yield segment
-}
-
-function clusterWidth(cluster: string): number {
-  if (ZERO_WIDTH.test(cluster)) return 0
-  return WIDE.test(cluster) ? 2 : 1
+  const segmenter = new Intl.Segmenter()
+  for (const [piece] of text.matchAll(PIECE)) {
+    for (const {segment} of segmenter.segment(piece)) yield segment
+  }
 }

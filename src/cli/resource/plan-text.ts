@@ -1,9 +1,12 @@
+import {diffArrays} from 'diff'
 import {isDocument, type Difference, type FileValue} from '../../domain/resource/resource.js'
 import {differs, type Applied} from '../../services/resource/apply.js'
 import type {Problem, ResourceReport} from '../../services/resource/report.js'
 import type {View} from '../output/format.js'
 
 const MARKS = {create: '+', update: '~', finish: '~', delete: '-', unknown: '?', unmanaged: ' ', none: '='} as const
+/** Comparing lists takes quadratic time, so a list with more changes than this is shown as replaced. */
+const MAX_EDITS = 1000
 const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
   ['+', 'green'],
   ['-', 'red'],
@@ -184,16 +187,8 @@ function shortItems(value: FileValue | undefined): string[] {
 
 /** Marks removed and added items, and keeps the others in between, because the order of firewall rules matters. */
 function listDifference(before: readonly string[], after: readonly string[]): string[] {
-  const lines: string[] = []
-  let position = 0
-  for (const item of after) {
-    const found = before.indexOf(item, position)
-    if (found === -1) lines.push(`+ ${item}`)
-    else {
-      lines.push(...before.slice(position, found).map((removed) => `- ${removed}`), `  ${item}`)
-      position = found + 1
-    }
-  }
-
-  return [...lines, ...before.slice(position).map((removed) => `- ${removed}`)]
+  const marked = (mark: string, items: readonly string[]): string[] => items.map((item) => `${mark} ${item}`)
+  const changes = diffArrays([...before], [...after], {maxEditLength: MAX_EDITS})
+  if (changes === undefined) return [...marked('-', before), ...marked('+', after)]
+  return changes.flatMap(({added, removed, value}) => marked(added ? '+' : removed ? '-' : ' ', value))
 }

@@ -246,7 +246,7 @@ function applyRequest(
     })
   }
 
-  if (own.value === gateway.value)
+  if (own.value.toString() === gateway.value.toString())
     return err(wrong(gatewayFlag, request.gateway, 'This is the address of the guest; use that of the router'))
   parts.set(gatewayKey, request.gateway)
   return ok(parts)

@@ -90,5 +90,5 @@ export class TakenCheck extends Service {
 /** Normalizes an address, without its prefix length, for comparisons. */
 function comparable(address: string): string {
   const ip = parseCidr(address)
-  return ip === undefined ? address.toUpperCase() : `${ip.family}/${ip.value}`
+  return ip === undefined ? address.toUpperCase() : ip.value.toString()
 }

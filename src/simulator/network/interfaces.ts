@@ -1,3 +1,5 @@
+import ipaddr from 'ipaddr.js'
+
 import {dictionary} from '../../domain/dictionary.js'
 import {type Json} from '../kernel/pve-error.js'
 import {checkInterfaces, portsOf, type Interface, type Interfaces} from './interface-checks.js'
@@ -206,7 +208,5 @@ function vlanOptions(iface: string, given: Interface, all: Interfaces): Interfac
 /** Converts a prefix length or a netmask to a prefix length, e.g. `24`. */
 function prefixLength(mask: Json | undefined): string {
   const text = String(mask ?? '')
-  if (!text.includes('.')) return text
-  const bits = text.split('.').map((octet) => Number(octet).toString(2))
-  return String(bits.join('').replaceAll('0', '').length)
+  return ipaddr.IPv4.isValidFourPartDecimal(text) ? String(ipaddr.IPv4.parse(text).prefixLengthFromSubnetMask()) : text
 }

@@ -1,6 +1,5 @@
-import {BlockList, isIPv6} from 'node:net'
-
 import {dictionary} from '../../domain/dictionary.js'
+import {contains, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {sdnObjects, type SdnKind} from './sdn-state.js'
 
@@ -147,12 +146,8 @@ export function checkVnet(world: World, id: string, vnet: PropertyRecord): void 
 
 /** True if a network contains an address. */
 export function isInside(address: string, cidr: string): boolean {
-  const [network, length] = cidr.split('/') as [string, string]
-  if (isIPv6(address) !== isIPv6(network)) return false
-  const list = new BlockList()
-  const family = isIPv6(network) ? 'ipv6' : 'ipv4'
-  list.addSubnet(network, Number(length), family)
-  return list.check(address, family)
+  const [network, ip] = [parseCidr(cidr), parseIp(address)]
+  return network !== undefined && ip !== undefined && contains(network, ip)
 }
 
 /** Checks the virtual network, gateway and DHCP ranges of a subnet. */

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {netmask} from '../../domain/text/ip-address.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock} from '../guest/guests.js'
 import {loadVm, updateVm} from './vm.js'
@@ -151,11 +152,6 @@ function addressLines(
       ? [`        address: '${ip}'`, `        netmask: '${netmask(Number(prefix))}'`]
       : [`        address: '${address}'`]
   return [`      - type: ${kind}`, ...rest, ...(gateway === undefined ? [] : [`        gateway: '${gateway}'`])]
-}
-
-function netmask(prefix: number): string {
-  const bits = prefix === 0 ? 0 : (0xff_ff_ff_ff << (32 - prefix)) >>> 0
-  return [24, 16, 8, 0].map((shift) => (bits >>> shift) & 255).join('.')
 }
 
 function metaData(world: World, guest: GuestRecord): string {

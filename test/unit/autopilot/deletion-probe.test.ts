@@ -91,7 +91,7 @@ describe('the deletion probe of a restic repository', () => {
       url: new URL('https://examplebucket.s3.amazonaws.com/?lifecycle='),
       body: '',
     } as const
-    const {authorization} = signedHeaders(request, LOGIN, 'us-east-1', new Date('2013-05-24T00:00:00Z'))
+    const {Authorization: authorization} = signedHeaders(request, LOGIN, 'us-east-1', new Date('2013-05-24T00:00:00Z'))
     expect(authorization).to.contain('Signature=fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543')
   })
 })

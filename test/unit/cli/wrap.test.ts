@@ -28,6 +28,10 @@ describe('word wrapping', () => {
     })
   }
 
+  it('wrapping keeps the combining marks of a file name', () => {
+    expect(wrapProse('cannot read /srv/cafe\u0301', 12)).to.equal('cannot read\n  /srv/cafe\u0301')
+  })
+
   it('table rows and shell lines are not wrapped', () => {
     const text = 'pve1  online  local 7%, nas 23%\n$ pass show dns | tee password'
     expect(wrapProse(text, 10)).to.equal(text)

@@ -4,6 +4,13 @@ import net from 'node:net'
 import {contains, isLinkLocal, isLoopback, isUnicast, parseCidr, parseIp} from '../../../src/domain/text/ip-address.js'
 
 describe('parseIp', () => {
+  it('rejects octal, hexadecimal and short forms, also inside an IPv6 address', () => {
+    for (const text of ['0177.0.0.1', '127.0.0.01', '0x7f.0.0.1', '127.1', '127.0.1', '2130706433']) {
+      expect(parseIp(text), text).to.equal(undefined)
+      expect(parseIp(`::ffff:${text}`), text).to.equal(undefined)
+    }
+  })
+
   it('accepts the same addresses as the operating system', () => {
     const odd = fc.constantFrom(
       '1.2.3',
@@ -33,7 +40,8 @@ describe('parseIp', () => {
 
   it('gives one number for the spellings of one address', () => {
     expect(parseIp('2001:DB8:0:0::1')).to.deep.equal(parseIp('2001:db8::1'))
-    expect(parseIp('::ffff:192.0.2.1')?.value).to.equal(0xff_ff_c0_00_02_01n)
+    expect(parseIp('::ffff:192.0.2.1')).to.deep.equal(parseIp('::ffff:c000:201'))
+    expect(parseIp('::192.0.2.1')).to.deep.equal(parseIp('::c000:201'))
     expect(parseIp('fe80::1%eth0')).to.deep.equal(parseIp('fe80::1'))
   })
 })

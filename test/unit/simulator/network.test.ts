@@ -3,7 +3,6 @@ import {expect} from 'chai'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {Router} from '../../../src/simulator/kernel/router.js'
-import {unifiedDiff} from '../../../src/simulator/network/unified-diff.js'
 import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
 
 const NETWORK = '/nodes/pve1/network'
@@ -68,11 +67,6 @@ describe('the network of a simulated node', () => {
     await api.call('PUT', `${NETWORK}/vmbr1`, {type: 'bridge', comments: 'x'})
     expect(await api.call('GET', `${NETWORK}/vmbr1`)).to.deep.include({method: 'manual', comments: 'x\n'})
     expect(await api.call('GET', `${NETWORK}/vmbr1`)).to.have.property('cidr', '10.7.0.1/24')
-  })
-
-  it('writes differences as diff does', () => {
-    expect(unifiedDiff('a\nb\nc\n', 'a\nb\nc\n')).to.equal('')
-    expect(unifiedDiff('a\nb\nc\n', 'a\nx\nc\nd\n')).to.equal('@@ -1,3 +1,4 @@\n a\n-b\n+x\n c\n+d\n')
   })
 })
 

@@ -25,7 +25,6 @@ export interface Item {
 }
 
 const READ_ONLY: ReadonlySet<string> = new Set(['digest', 'errors', 'ipversion', 'pos'])
-const NETWORK = /^(\d{1,3}(\.\d{1,3}){3}|[\da-f]{0,4}(:[\da-f]{0,4}){2,7})\/\d{1,3}$/i
 
 export const itemKey = (type: ItemType, name: string): string => `${type}:${name}`
 
@@ -53,7 +52,7 @@ export function decodeItem(value: Value | undefined): Item {
 
 /** The address of a member as Proxmox VE stores it: without host bits, and without the prefix length of a single address. */
 export function memberAddress({cidr = ''}: Row): string {
-  return storedAddress(NETWORK.test(cidr) ? withoutHostBits(cidr) : cidr)
+  return storedAddress(withoutHostBits(cidr))
 }
 
 export function sortedMembers(members: readonly Row[]): Row[] {

@@ -1,4 +1,5 @@
 import {isIPv6} from 'node:net'
+import {FILE_HEADERS_ONLY, formatPatch, structuredPatch} from 'diff'
 
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import {
@@ -11,7 +12,6 @@ import {
 } from '../../network/interfaces.js'
 import {portsOf} from '../../network/interface-checks.js'
 import {interfacesFile} from '../../network/interfaces-file.js'
-import {unifiedDiff} from '../../network/unified-diff.js'
 import {runningVnets} from '../../network/sdn-state.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -174,6 +174,8 @@ function vnetEntries(call: Call): readonly Json[] {
 
 /** The pending changes for the reply's field `changes`: a diff of the current and the new file. */
 function pendingChanges(active: Interfaces, next: Interfaces): string {
-  const diff = unifiedDiff(interfacesFile(active), interfacesFile(next))
-  return diff === '' ? '' : `--- ${FILE}\n+++ ${FILE}.new\n${diff}`
+  const [before, after] = [interfacesFile(active), interfacesFile(next)]
+  if (before === after) return ''
+  const patch = structuredPatch(FILE, `${FILE}.new`, before, after, undefined, undefined, {context: 3})
+  return formatPatch(patch, FILE_HEADERS_ONLY)
 }

@@ -3,7 +3,14 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Guest} from '../../../../domain/guest.js'
 import {cardsOf, type ConfiguredCard} from '../../../../domain/guest/address.js'
-import {parseCidr, parseIp, type Cidr} from '../../../../domain/text/ip-address.js'
+import {
+  bitsOf,
+  networkAddress,
+  parseCidr,
+  parseIp,
+  type Cidr,
+  type IpAddress,
+} from '../../../../domain/text/ip-address.js'
 import {GuestRepository} from '../../../../repositories/guest/guests.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {AddressService} from '../../../../services/guest/addresses.js'
@@ -58,12 +65,7 @@ export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[
 }
 
 /** Formats an address or subnet with its host bits cleared, because sshd rejects a subnet with host bits set. */
-function networkText({family, value}: Pick<Cidr, 'family' | 'value'>, prefix?: number): string {
-  const [groups, bits] = family === 4 ? [4, 8] : [8, 16]
-  const hostBits = BigInt(Math.max(0, groups * bits - (prefix ?? groups * bits)))
-  const network = (value >> hostBits) << hostBits
-  const parts = Array.from({length: groups}, (_, index) =>
-    BigInt.asUintN(bits, network >> BigInt((groups - 1 - index) * bits)).toString(family === 4 ? 10 : 16),
-  )
-  return parts.join(family === 4 ? '.' : ':') + (hostBits === 0n ? '' : `/${prefix}`)
+function networkText(ip: IpAddress, prefixLength = Infinity): string {
+  if (prefixLength >= bitsOf(ip.family)) return ip.value.toString()
+  return `${networkAddress({...ip, prefixLength})}/${prefixLength}`
 }

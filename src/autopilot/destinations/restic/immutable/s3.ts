@@ -1,4 +1,5 @@
-import {createHash, createHmac} from 'node:crypto'
+import {createHash} from 'node:crypto'
+import aws4 from 'aws4'
 import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../../../domain/failure.js'
 import type {Async} from '../../../catalog/payload.js'
@@ -48,40 +49,31 @@ export function openBucket(address: string, login: Login): Async<Bucket> {
   })
 }
 
-/** Returns the headers of AWS Signature Version 4. The path and the query of the URL must be in canonical form. */
+/** Returns the headers of AWS Signature Version 4. */
 export function signedHeaders(
   {body, method, url}: Omit<Request, 'headers'>,
-  {AWS_ACCESS_KEY_ID: keyId, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token}: Login,
+  {
+    AWS_ACCESS_KEY_ID: accessKeyId = '',
+    AWS_SECRET_ACCESS_KEY: secretAccessKey = '',
+    AWS_SESSION_TOKEN: sessionToken = '',
+  }: Login,
   region: string,
   now: Date,
 ): Record<string, string> {
-  const time = now.toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  // Keep these headers sorted by name, as the AWS signature requires. `content-md5` is needed because a bucket with
-  // Object Lock rejects uploads without a checksum.
   const headers = {
-    ...(body !== '' && {'content-md5': createHash('md5').update(body).digest('base64')}),
-    host: url.host,
-    'x-amz-content-sha256': sha256(body),
-    'x-amz-date': time,
-    ...(token !== undefined && {'x-amz-security-token': token}),
+    'x-amz-date': now.toISOString().replaceAll(/[-:]|\.\d+/g, ''),
+    ...(body !== '' && {
+      // A bucket with Object Lock rejects uploads without a checksum.
+      'content-md5': createHash('md5').update(body).digest('base64'),
+      // aws4 would declare the body as a form.
+      'content-type': 'application/octet-stream',
+    }),
   }
-  const names = Object.keys(headers).join(';')
-  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`)
-  const canonical = [method, url.pathname, url.search.slice(1), ...lines, '', names, sha256(body)].join('\n')
-  const scope = [time.slice(0, 8), region, 's3', 'aws4_request']
-  const signed = ['AWS4-HMAC-SHA256', time, scope.join('/'), sha256(canonical)].join('\n')
-  let key: Buffer = Buffer.from(`AWS4${secret}`)
-  for (const part of [...scope, signed]) key = createHmac('sha256', key).update(part).digest()
-  const credential = `Credential=${keyId}/${scope.join('/')}`
-  const authorization = `AWS4-HMAC-SHA256 ${credential}, SignedHeaders=${names}, Signature=${key.toString('hex')}`
-  return {...headers, authorization}
+  const request = {service: 's3', region, method, host: url.host, path: url.pathname + url.search, headers, body}
+  return aws4.sign(request, {accessKeyId, secretAccessKey, sessionToken}).headers as Record<string, string>
 }
 
 /** Escapes the characters that a URL allows but the AWS signature requires to be escaped. */
 function encoded(path: string): string {
   return path.replaceAll(/[^\w%./~-]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`)
-}
-
-function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex')
 }

@@ -71,7 +71,6 @@ const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
       storedBytes: content.length,
       sha256: createHash('sha256').update(content).digest('hex'),
       ...(die.between(0, 1) === 0 && {signature}),
-      ...(die.between(0, 1) === 0 && {seal: undefined}),
     }
     for (const [end, forgery] of [
       ['tar.zst', content],

@@ -15,7 +15,7 @@ export interface Label {
    * clock.
    */
   readonly time: number
-  /** Path of the config file that the service belongs to. Absent for guests, and in backups made by old versions. */
+  /** Path of the config file that the service belongs to. Absent for guests. */
   readonly configFile?: string
   /** Host name of the machine that made the backup. */
   readonly computer?: string
@@ -65,8 +65,6 @@ export interface Receipt extends Label, Summary {
    */
   readonly volume?: string
   readonly notes?: string
-  /** Set if an old version of homelab rejected the backup as incomplete. */
-  readonly wasRejected?: true
 }
 
 /** True if a read-only login recorded the guest backup, so that only its ID and time are known. */

@@ -69,7 +69,6 @@ export function foreignBackup(service: string, listed: Listed, from: string): Ba
   if (damage?.isUncertain === true)
     return {...backup, state: 'damaged', mayBeIntact: true, ...(!isAuthentic && {isAlsoUnknown: true})}
   if (damage !== undefined) return {...backup, state: 'damaged'}
-  if (receipt.wasRejected) return {...backup, state: 'unverified'}
   if (isAuthentic) return {...backup, state: serverVerification === 'pending' ? 'unverified' : 'verified'}
   return {...backup, state: 'unknown', ...(origin === undefined && {isUnsigned: true})}
 }
@@ -124,8 +123,7 @@ export function isNewer(backup: Receipt, other: Receipt): boolean {
 
 const NEVER_SELECTED_RANK = 4
 
-function distrustRank({from, mayBeIntact, state, wasRejected}: Backup): number {
-  if (wasRejected) return NEVER_SELECTED_RANK
+function distrustRank({from, mayBeIntact, state}: Backup): number {
   if (state === 'damaged') return mayBeIntact ? 3 : NEVER_SELECTED_RANK
   if (state === 'unknown') return 2
   return from === undefined ? 0 : 1
@@ -136,14 +134,13 @@ function distrustRank({from, mayBeIntact, state, wasRejected}: Backup): number {
  * @param askedPlace the destination that the user asked for
  */
 export function backupWarnings(backup: Backup, now: number, askedPlace?: string): string[] {
-  const {from, mayBeIntact, place, state, time, wasRejected} = backup
+  const {from, mayBeIntact, place, state, time} = backup
   const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
   if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
   if (state === 'unknown' && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
-  if (wasRejected) doubts.push(`backup ${id} was incomplete when it was made`)
   if (isInFuture(time, now))
     doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
   return doubts

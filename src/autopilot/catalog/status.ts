@@ -115,9 +115,7 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
-    // Older homelab versions recorded `booted: false` instead of `partial: true` if an ESXi restore test checked the
-    // disks without booting the VM.
-    const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
+    const isPartial = tested?.result?.['partial'] === true
 
     const problems = [
       interruptedRestore(state, name),

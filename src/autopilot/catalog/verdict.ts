@@ -4,9 +4,8 @@ import type {Damage, Measurement, Observation, Receipt, Replica} from './records
  * The condition of a stored backup, as derived from the results of checking it.
  * - `unread`: found at the destination, but not read since the state database was created.
  * - `changed`: modified or temporarily missing since it was last read.
- * - `rejected`: readable, but an old version of homelab found it incomplete.
  */
-export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'rejected' | 'unread'
+export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'unread'
 
 export interface Assessment {
   readonly condition: Condition
@@ -103,8 +102,7 @@ export function assess({observations, receipt}: Replica): Assessment {
 
   const {readAt} = data
   if (missing) return {condition: 'missing', reason: `${receipt.id} is gone`, needsRead: false, readAt, cause: missing}
-  if (!receipt.wasRejected || data.condition === 'damaged') return data
-  return {...data, condition: 'rejected', reason: `backup ${receipt.id} was incomplete when it was made`}
+  return data
 }
 
 /**

@@ -31,11 +31,6 @@ export interface AlertRules {
   readonly cooldownMs: number
   /** Formats a time with its time zone. */
   timeText(time: number): string
-  /**
-   * The default command that an alert suggests as a fix. Needed for problems recorded by older homelab versions, which
-   * stored no command.
-   */
-  readonly remedy: string
 }
 
 /**
@@ -75,7 +70,7 @@ export function dueMessage(
   recorded: readonly SubjectChange[],
   last: LastReceived | undefined,
   now: number,
-  {cooldownMs, remedy, timeText}: AlertRules,
+  {cooldownMs, timeText}: AlertRules,
 ): DueMessage | undefined {
   // An event that is dated in the future comes from a wrong clock. Treat it as old, so that it does not suppress new
   // alerts.
@@ -94,7 +89,7 @@ export function dueMessage(
     const impacts = problems.flatMap(({effect}) => effect ?? [])
     const current = phase === 'ends' ? [] : problems
     const latest = current.at(-1)
-    const nextStep = latest && (latest.nextStep ?? (latest.text.includes('homelab ') ? undefined : remedy))
+    const nextStep = latest?.nextStep
     return {
       phase,
       event: phase === 'ends' ? newest.event : begun.event,

@@ -36,7 +36,6 @@ const CATCH_UP_MS = 30 * 60_000
  * different cause.
  */
 const MAX_OUTAGE_WAIT_MS = 24 * 3_600_000
-const DEFAULT_STEP = nextStep('To see more', 'autopilot', 'status')
 
 /** Records alerts in the state database, and keeps every notification channel up to date on them. Queued alerts survive a crash. */
 export class Outbox {
@@ -205,7 +204,7 @@ export class Outbox {
     const {key, name, turns} = subject
     const topic = key.split(' ')[0] as Topic
     const now = timing.now()
-    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText, remedy: DEFAULT_STEP}
+    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText}
     const isMuted = this.mutedUntil(subject) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now

@@ -9,10 +9,7 @@ import {trustSettings} from './trust.js'
 import {slack} from './slack.js'
 import {telegram} from './telegram.js'
 
-/**
- * Legacy values of the webhook's `format` setting. Each now has its own notification channel type, but older config
- * files still use `format`.
- */
+/** The channel types whose request body a webhook can send, with its `format` setting. */
 export const FORMATS = {slack, discord, telegram, gotify}
 
 export const webhook = channelKind({

@@ -116,8 +116,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     )
   })
 
-  // Earlier versions served the alerts at /messages.
-  app.on('GET', ['/alerts', '/messages'], (c) => {
+  app.get('/alerts', (c) => {
     const {settings, state} = autopilot
     return show(
       c,

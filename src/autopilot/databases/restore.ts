@@ -26,8 +26,8 @@ const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
 
 /**
- * The location of a backup's restored metadata folder, which holds its database dumps. Backups made by older homelab
- * versions might lack this folder.
+ * The location of a backup's restored metadata folder, which holds its database dumps. A backup of plain files
+ * has no such folder.
  */
 export interface Metadata {
   readonly folder: string

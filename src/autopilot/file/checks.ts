@@ -240,7 +240,7 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
         : [{path: [...at, name], message: 'is missing', remedy: `add ${name}, or ${name}_command`}]
     }
 
-    // Older config files select a channel's type with `type: webhook` plus `format`. Schema validation misses the
+    // A webhook's `format` selects another channel type. Schema validation misses the
     // required settings of such a channel, so check them here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []

@@ -41,13 +41,11 @@ const MAX_ATTEMPTS = 4
 type TableReader = (backup: Backup) => Async<FileTable>
 
 /**
- * Returns the complete backups of a service at all destinations, newest first. Each backup at the primary destination
+ * Returns the backups of a service at all destinations, newest first. Each backup at the primary destination
  * comes before its copies.
  */
 export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): Backup[] {
-  const backups = targetsOf(autopilot.settings, service)
-    .flatMap((target) => knownBackups(autopilot, target))
-    .filter(({wasRejected}) => !wasRejected)
+  const backups = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
   const runs = new Set(backups.map(({run}) => run))
   const byRun = [...runs].map((run) => backups.filter((backup) => backup.run === run))
   const now = autopilot.timing.now()

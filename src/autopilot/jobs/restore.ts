@@ -36,7 +36,7 @@ export interface RestoreJob extends RestoreTarget {
   readonly skipsHealthCheck?: true
 }
 
-/** A restore request as it is stored in the run history. The field names must stay compatible with earlier versions. */
+/** A restore request as it is stored in the run history. */
 interface RecordedOrder extends RestoreJob, RestoreProgress {
   /**
    * True if an attempt at this restore may have overwritten some of the original data. Absent before the first attempt.

@@ -259,7 +259,7 @@ function recordDeletedReplicas(
     // Normally, no alert is sent when a damaged backup disappears. The exception is a backup that was kept because of a
     // data loss: the user must learn that the lost data can no longer be restored.
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
-    const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
+    const isWorthless = condition === 'damaged' && !isAwaited
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
     if (isExpired || isWorthless || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
     else catalog.save(target, replica, {kind: 'missing', at: now})

@@ -4,11 +4,9 @@ import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {Autopilot} from '../autopilot.js'
 import {destinationsOf, isEncrypted} from '../settings/target.js'
 import {accessTo, smallText} from './access.js'
+import {parseJson} from '../state/database.js'
 
-/**
- * The database key for the list of printed recovery kits. Check the value's type when reading it: older homelab
- * versions stored a password hash here.
- */
+/** The database key for the list of printed recovery kits. */
 const PRINTED = 'recovery kit'
 
 /** The record of a printed recovery kit. It contains no secrets. */
@@ -36,8 +34,7 @@ export interface PrintedKit {
 export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefined {
   const text = state.rootId(PRINTED)
   if (text === undefined) return undefined
-  const parsed = Result.fromThrowable((): unknown => JSON.parse(text))().unwrapOr(undefined)
-  return Array.isArray(parsed) ? (parsed as PrintedKit[]) : []
+  return parseJson<PrintedKit[]>(text) ?? []
 }
 
 /**

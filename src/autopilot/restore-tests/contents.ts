@@ -46,7 +46,7 @@ export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolde
 }
 
 /**
- * Returns the Docker container definitions that were recorded in a backup. Older backups have none, so the live
+ * Returns the Docker container definitions that were recorded in a backup. If it has none, the live
  * containers are inspected instead. Compose files inside the backup are never used, because they are untrusted. If no
  * definitions are available, returns the reason as text.
  */

@@ -116,9 +116,8 @@ export function nextGuests(
   const present = seen
     .filter(({template}) => !template)
     .map((guest): Candidate => {
-      const entries = entriesOf(guest, before, listed)
-      for (const entry of entries) replaced.add(entry)
-      const [known] = entries
+      const known = entryOf(guest, before)
+      if (known !== undefined) replaced.add(known)
       if (known !== undefined && isNameUnknown(guest)) return known
       return {
         ...defined({service: known?.service, listedAs: known?.listedAs, identity: known?.identity}),
@@ -137,26 +136,17 @@ export function nextGuests(
   return withServiceNames([...absent, ...present], listed, wasGone)
 }
 
-/**
- * Returns the stored records for a guest, best match first. There can be several, because older homelab versions
- * sometimes created duplicates.
- */
-function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: readonly ListedService[]): KnownGuest[] {
+/** Returns the stored record of a guest. Matches by its unique ID, or else by its name. */
+function entryOf(guest: SeenGuest, before: readonly KnownGuest[]): KnownGuest | undefined {
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
   const current = entries.filter(({isGone}) => !isGone)
-  if (isNameUnknown(guest)) return current
+  if (isNameUnknown(guest)) return current[0]
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
     // Two guests that both lack a name are not the same guest if their unique IDs differ.
     entry.name === guest.name && (guest.name !== undefined || identity === '' || !entry.identity)
-  const rank = ({isGone, service}: KnownGuest): number =>
-    (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
-  const identical = entries.filter((entry) => hasIdentity(entry))
-  if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // No record matches the guest's unique ID, so match by name. Take only the first match: the others may be deleted
-  // guests, whose records are needed to find their backups.
-  return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
+  return entries.find(hasIdentity) ?? current.find(hasName) ?? entries.find(hasName)
 }
 
 /**

@@ -60,8 +60,8 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
   readonly isLimited?: boolean
   /** True if the update script had nothing to install. */
   readonly isUnchanged?: boolean
-  /** When the installation began, in ms since 1970. Absent in runs of older versions. */
-  readonly begunAt?: number
+  /** When the installation began, in ms since 1970. */
+  readonly begunAt: number
   /** The error that occurred during the update and requires a rollback. */
   readonly problem?: string
 }
@@ -229,7 +229,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const {problem = '', wayBack} = progress
     if (wayBack === undefined) return cannotUndo(service, problem)
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
-    const isLate = this.autopilot.timing.now() - (progress.begunAt ?? wayBack.time) > MAX_ROLLBACK_AGE_MS
+    const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
     if (isLate && phase === 'rollBack' && progress.restore === undefined)
       return tooLateToRollBack(name, problem, wayBack)
     options.onPhase?.(`${name}: undo the update`)

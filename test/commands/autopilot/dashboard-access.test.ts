@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-import {createHmac, X509Certificate} from 'node:crypto'
+import {X509Certificate} from 'node:crypto'
 import {once} from 'node:events'
-import fs from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import net from 'node:net'
@@ -210,18 +209,14 @@ describe('access to the dashboard', () => {
     expect(await status(leaving.path, {headers: leaving.headers})).to.equal(401)
   })
 
-  it('keeps the push URLs of an earlier version when the dashboard token is revoked, and revokes each separately', async () => {
-    const old = 'k'.repeat(43)
-    fs.mkdirSync(path.join(home.path, STATE), {recursive: true, mode: 0o700})
-    home.write(`${STATE}/dashboard-token`, old, 0o600)
-    const derived = (service: string) =>
-      `/push/${createHmac('sha256', old).update(`push ${service}`).digest('base64url')}`
+  it('keeps the push URLs when the dashboard token is revoked, and revokes each separately', async () => {
     await serve()
+    const cron = await pushPath('cron')
+    const sync = await pushPath('sync')
     await tokenCommand('revoke', 'dashboard-token')
-    expect(await status('/metrics', {headers: bearer(old)})).to.equal(401)
-    expect(await status(derived('cron'))).to.equal(200)
+    expect(await status(cron)).to.equal(200)
     await tokenCommand('revoke', 'push:cron')
-    expect([await status(derived('cron')), await status(derived('sync'))]).to.deep.equal([404, 200])
+    expect([await status(cron), await status(sync)]).to.deep.equal([404, 200])
     expect(await status(await pushPath('cron'))).to.equal(200)
   })
 

@@ -203,12 +203,11 @@ describe('the API privileges of a deployed autopilot', () => {
     expect((await lab.inContainer('status')).stdout).not.to.contain('lacks privileges')
   })
 
-  it('deploy replaces the role of an earlier version, but keeps it while other tokens use it', async () => {
+  it('deploy adopts a container, and takes away the privileges that were added to its token by hand', async () => {
     await start(MONITORING)
     await send('POST /access/roles roleid=HomelabAutopilot&privs=Sys.Audit,VM.Allocate,VM.Audit')
     await send(`POST /access/users userid=${USER}`)
     await send(`PUT /access/acl path=/&roles=HomelabAutopilot&users=${USER}`)
-    await send(`POST /access/users/${USER}/token/other privsep=0`)
     const {data} = await send(`POST /access/users/${USER}/token/autopilot privsep=0`)
     lab.container.write('secrets/cluster', data.value, 0o600)
     lab.hasWorkingToken = true
@@ -216,13 +215,8 @@ describe('the API privileges of a deployed autopilot', () => {
     await lab.cluster.simulator.advance(30)
     expect((await lab.deploy()).json().error.hint).to.contain('--adopt 201')
 
-    const {revoked} = (await ends(lab.deploy('--adopt', '201'))).json()
-    expect(revoked).to.deep.equal([{path: '/', privileges: ['VM.Allocate', 'VM.Audit']}])
+    await ends(lab.deploy('--adopt', '201'))
     expect(lab.privilegesOn('/vms/100')).to.deep.equal(['Sys.Audit', 'VM.Audit'])
-    expect(lab.privilegesOn('/vms/200', 'other')).to.include('VM.Allocate')
-
-    await send(`DELETE /access/users/${USER}/token/other`)
-    await ends(lab.deploy())
     expect(lab.cluster.simulator.world.access.has(USER, '/vms/100', 'VM.Allocate')).to.equal(false)
   })
 

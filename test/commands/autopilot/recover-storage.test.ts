@@ -68,12 +68,11 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     })
   }
 
-  it("adds the kit's storage, and finds a guest that an old kit does not list", async () => {
+  it("adds the kit's storage, and finds a deleted guest on it", async () => {
     await createAndBackUp(500, 'shop', 'nas')
     await run('vm delete shop --yes')
     write('homelab-autopilot.yaml', {backup: {storage: 'nas'}, guests: 'all'})
     await run('autopilot recovery-kit --to kit.yaml --yes')
-    fs.appendFileSync(path.join(home, 'kit.yaml'), 'guests: [{service: dns, vmid: 200, type: lxc}]\n')
     await run('api delete /storage/nas --yes')
 
     expect((await run('autopilot recover --kit kit.yaml --dry-run', 10)).stdout).to.contain('Guests may be missing')

@@ -117,16 +117,12 @@ describeAsRoot('libvirt', () => {
       expect(host.virsh('snapshot-list', name, '--name')).to.equal('own')
     })
 
-    it('a libvirt backup from an older version is restored as a sparse, independent clone', async () => {
+    it('a libvirt backup is restored as a sparse, independent clone', async () => {
       const disk = defineWithBaseImage(`<graphics type="vnc" listen="0.0.0.0"/>
         <interface type="bridge"><mac address="52:54:00:00:00:01"/><source bridge="br0"/></interface>
         <filesystem><source dir="/srv"/><target dir="media"/></filesystem>`)
       host.write(name, 'saved')
-      // Older versions stored these files, and recorded nothing else.
-      const definition = `/etc/libvirt/qemu/${name}.homelab`
-      fs.writeFileSync(definition, host.virsh('dumpxml', name))
-      const paths = [definition, disk, path.join(folder, 'base.img')]
-      await succeeded(lab.backUp({...lab.service, type: 'generic', paths}))
+      await backUpWithoutFindings()
 
       const {warnings} = await succeeded(restore(`${name}-copy`))
       expect(warnings?.[0]).to.contain('was restored without shared folder media')
@@ -136,7 +132,6 @@ describeAsRoot('libvirt', () => {
       expect((await failed(restore(`${name}-copy`))).kind).to.equal('already-exists')
 
       await backUpWithoutFindings()
-      await backUpWithoutFindings()
       const [newest] = await succeeded(lab.list())
       expect(newest!.components!.at(-1))
         .to.include({name: 'shared folder media'})
@@ -144,7 +139,7 @@ describeAsRoot('libvirt', () => {
       const limitations = await succeeded(libvirt.limitations!(lab.service, lab.open()))
       expect(limitations.map(({text}) => text).join()).to.contain('shared folder media is not in the backup')
 
-      for (const file of paths.slice(1)) fs.rmSync(file)
+      for (const file of [disk, path.join(folder, 'base.img')]) fs.rmSync(file)
       expect(host.read(`${name}-copy`)).to.equal('saved')
       const base = fs.statSync(path.join(folder, `${name}-copy/disk3.raw`))
       expect([base.size, base.blocks < 1024]).to.deep.equal([2 ** 23, true])

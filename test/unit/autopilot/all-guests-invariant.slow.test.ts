@@ -104,28 +104,10 @@ describe('guests: all', () => {
     hasIdentity: fc.boolean(),
     listed,
   })
-  // Any state that an earlier version may have left, including existing guests that are marked as gone.
-  const oldState = fc.uniqueArray(
-    fc.record({
-      service: fc.constantFrom('db', 'web', 'scratch', 'db-101', 'vm-101'),
-      vmid: vmids,
-      type: types,
-      name: fc.constantFrom('db', 'web', 'scratch'),
-      identity: fc.constantFrom('', 'id-0', 'id-1'),
-      isGone: fc.boolean(),
-    }),
-    {selector: ({service}) => service},
-  )
-
   it('makes every guest exactly one service after each refresh, unless it is excluded', async () => {
     const rounds = fc.array(fc.array(change, {minLength: 1, maxLength: 3}), {minLength: 1, maxLength: 10})
-    const property = fc.asyncProperty(oldState, listed, rounds, async (old, firstListed, allChanges) => {
+    const property = fc.asyncProperty(listed, rounds, async (firstListed, allChanges) => {
       const records = await newRecords()
-      const rest = {node: 'pve1', status: 'running', template: false, tags: [], hasRun: true} as const
-      records.state.setGuests(
-        FILE,
-        old.map((entry) => ({...rest, ...entry})),
-      )
       const cluster = new Map<number, RealGuest>()
       let own = firstListed
       let created = 0

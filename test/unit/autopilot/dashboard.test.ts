@@ -442,7 +442,7 @@ describe('dashboard', () => {
       createdAt: NOW,
     } as const
     state.messages.add(message, 'phone')
-    expect(await read('/messages'))
+    expect(await read('/alerts'))
       .to.contain('waiting')
       .and.to.contain('&lt;img')
       .and.not.to.contain('<img')
@@ -580,10 +580,10 @@ describe('dashboard', () => {
     expect(await read('/runs'))
       .to.contain('No runs yet')
       .and.contain(coming)
-    expect(await read('/messages')).to.contain('homelab autopilot notify phone')
+    expect(await read('/alerts')).to.contain('homelab autopilot notify phone')
     autopilot.reload(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/')).to.contain('homelab autopilot init')
-    expect(await read('/messages')).to.contain('No alerts are sent')
+    expect(await read('/alerts')).to.contain('No alerts are sent')
   })
 
   it('shows each of the last checks', async () => {

@@ -97,10 +97,9 @@ describe('restore runs', () => {
     expect(autopilot.state.openRestores('db')).to.deep.equal([])
   })
 
-  it('an order that an earlier version recorded can be resumed', async () => {
+  it('a resumed restore gets the progress that was recorded', async () => {
     const run = runs.plan([DB])
-    const from = {...BACKUP, trust: 'signed', parts: [{name: 'scsi0'}]}
-    autopilot.state.setProgress(run, 'db', {from, inPlace: true, hasBegun: true, before: BEFORE})
+    autopilot.state.setProgress(run, 'db', {from: BACKUP, inPlace: true, hasBegun: true, before: BEFORE})
     restore = succeed
     const {results} = (await runs.resume(run, {parallel: 1, signal: autopilot.signal}))._unsafeUnwrap()
     expect(results[0]).to.have.nested.property('value.summary', 'restored b1')

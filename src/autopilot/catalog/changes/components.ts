@@ -111,8 +111,8 @@ function problemFinding(component: Component, context: ComponentContext): Findin
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, leftOut = '', remedy, isIntended} = component
   const {previous, isGuest} = context
-  // Backups from old versions of homelab may not list their components (disks, paths and databases). For a guest,
-  // assume that all disks were included. For other services, the contents are unknown.
+  // A backup lists no components if Proxmox made it, or if its summary is unreadable. For a guest, assume that all
+  // disks were included. For other services, the contents are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
   return {
@@ -193,7 +193,7 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
   if (previous === undefined || inherited.length > 0) return inherited
   const before = earlierComponent(name, context)
-  // If an old homelab version made the previous backup, there may be no record of which disks or paths it contains.
+  // If a Proxmox job made the previous backup, there is no record of which disks it contains.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined

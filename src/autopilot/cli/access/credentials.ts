@@ -1,4 +1,4 @@
-import {createHash, createHmac, randomBytes} from 'node:crypto'
+import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
@@ -64,16 +64,8 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    // Older homelab versions derived the URLs of `push` health checks from the dashboard token. Keep those URLs after
-    // an upgrade, because users' scripts call them. Those versions had no metrics token, which is how an upgrade is
-    // detected.
-    const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
-    for (const service of this.options.pushServices) {
-      const derived = createHmac('sha256', token).update(`push ${service}`).digest('base64url')
-      this.#secret(pushFile(service), isUpgrade ? derived : undefined)
-    }
-
+    for (const service of this.options.pushServices) this.#secret(pushFile(service))
     this.#secret(METRICS)
     return token
   }
@@ -142,9 +134,6 @@ export class CredentialFiles implements Credentials {
       return ok(row)
     }
 
-    // Users' scripts report to secret check-in URLs, which older versions derived from the dashboard token. Save those
-    // URLs before replacing the token, so that the scripts keep working.
-    this.prepare()
     const file = row.scope === 'push' ? pushFile(name.slice('push:'.length)) : name
     return this.#write(file, newSecret()).map(() => row)
   }
@@ -166,7 +155,7 @@ export class CredentialFiles implements Credentials {
   }
 
   /** Returns the secret stored in a credential file. Generates the secret and the file on first use. */
-  #secret(name: string, initial?: string): string {
+  #secret(name: string): string {
     const read = Result.fromThrowable(() => this.#read(name))()
     const stored = read.unwrapOr(undefined)
     if (stored !== undefined && SECRET.test(stored)) {
@@ -176,7 +165,7 @@ export class CredentialFiles implements Credentials {
 
     const known = this.#known.get(name)
     if (known !== undefined && (stored === undefined || this.#unsaved.has(name))) return known
-    const secret = initial ?? newSecret()
+    const secret = newSecret()
     this.#known.set(name, secret)
     // Never overwrite an unreadable credential file, because it may still hold the valid secret.
     const saved = read.mapErr((error) => this.#failure(name, error)).andThen(() => this.#write(name, secret))

@@ -33,7 +33,7 @@ export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): R
   const url = dashboardBaseUrl(autopilot)
   if (url === undefined || daemon.dashboard === undefined) {
     return fail('not-found', `the daemon (process ${daemon.processId}) has not opened its dashboard yet`, {
-      hint: 'Try again in a few seconds. If the daemon was started by an older version of homelab, restart it',
+      hint: 'Try again in a few seconds. If that does not help, restart the daemon',
     })
   }
 

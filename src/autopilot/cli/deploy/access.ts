@@ -13,10 +13,7 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
 
-/**
- * The Proxmox role that the autopilot gets on the root ACL path `/`. Older versions put all its privileges into this
- * one role.
- */
+/** The Proxmox role that the autopilot gets on the root ACL path `/`. */
 const BASE_ROLE = 'HomelabAutopilot'
 const OWN_ROLE = /^HomelabAutopilot(?:-[\da-f]{8})?$/
 const POOLS = [TEST_POOL, RESTORE_POOL]
@@ -79,8 +76,7 @@ export class DeployedAccess extends Service {
       const current = entries.filter(({subject}) => subject === token || subject === DEPLOYED_USER)
       for (const entry of desired)
         if (!current.some((other) => isSame(entry, other) && other.propagates)) yield* grants.change(entry, false)
-      // Turn on privilege separation for an existing API token, because older versions of homelab created tokens
-      // without it.
+      // If someone turned privilege separation off, the token would have the privileges of all autopilots.
       if (tokens.has(token)) yield* changeEntry(pve, TOKEN, token, {privsep: '1'}, options)
       for (const entry of current) if (!desired.some((other) => isSame(entry, other))) yield* grants.change(entry, true)
       for (const [role, names] of ownRoles)
@@ -125,12 +121,8 @@ export class DeployedAccess extends Service {
         return acl
       }
 
-      // API tokens created by older versions of homelab have no ACL of their own. They inherit their user's role on the
-      // root ACL path `/`.
-      const unseparated: Acl = new Map([['/', aclOf(DEPLOYED_USER).get('/') ?? []]])
       const tokens = new Map<string, Acl>()
-      for (const {id = '', privilegeSeparation} of yield* service.list(TOKEN, CLUSTER))
-        if (isDeployedLogin(id)) tokens.set(id, privilegeSeparation === false ? unseparated : aclOf(id))
+      for (const {id = ''} of yield* service.list(TOKEN, CLUSTER)) if (isDeployedLogin(id)) tokens.set(id, aclOf(id))
       return ok({entries, roles, tokens})
     })
   }

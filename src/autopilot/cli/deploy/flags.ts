@@ -18,7 +18,7 @@ export const deployFlags = {
   ),
   adopt: Flags.integer({
     description:
-      'Trust the existing container with this VMID as the autopilot container. Use this flag once for a container that an earlier version deployed, or that was restored from a backup.',
+      'Trust the existing container with this VMID as the autopilot container. Use this flag once for a container that was restored from a backup.',
     helpValue: 'VMID',
   }),
   tls: Flags.boolean({

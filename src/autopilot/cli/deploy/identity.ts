@@ -56,7 +56,7 @@ export function deployedContainer(pve: Pve, name: string): Async<Guest | undefin
       'refused',
       `${guestLabel(other)} already exists, and there is no record that "autopilot deploy" created it`,
       {
-        hint: `If an earlier version deployed this container, or you restored it from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
+        hint: `If you restored this container from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
         details: {reason: 'unrecorded-container', vmid: other.vmid},
       },
     )

@@ -89,8 +89,7 @@ export class DeployedKey {
     // `authorized_keys` file, so removing it from one node would remove it from all.
     const isNeeded = (host: ReachedHost): boolean =>
       hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
-    // Older versions of homelab did not record which hosts got the SSH key. So a node may have the key even if there is
-    // no record of it.
+    // A deployment from another machine leaves no record here, so a node may have the key without being listed.
     const isShared = (context.ssh?.user ?? 'root') === 'root'
     const unlisted = needs.nodes.length === 0 ? await this.nodeHosts(isShared ? [container.node] : members) : []
     const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]

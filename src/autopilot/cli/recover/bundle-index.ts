@@ -55,10 +55,7 @@ const indexSchema = z.object({
 })
 export type BundleIndex = z.infer<typeof indexSchema>
 
-/**
- * Parses a recovery bundle's index. Returns undefined if the index is malformed or missing, as in exports from older
- * versions.
- */
+/** Parses a recovery bundle's index. Returns undefined if the index is malformed or missing. */
 export function parseIndex(json: string | undefined): BundleIndex | undefined {
   const value = Result.fromThrowable((): unknown => JSON.parse(json ?? ''))().unwrapOr(undefined)
   return indexSchema.safeParse(value).data

@@ -28,8 +28,6 @@ const kitSchema = z.strictObject({
    * may destroy too. With the config, guests can still be restored from a Proxmox Backup Server.
    */
   config: z.optional(z.record(configPath, z.string())),
-  /** Ignored. Kits that are already printed may list guests, but the storages decide which guests exist. */
-  guests: z.optional(z.unknown()),
 })
 export type KitContent = z.infer<typeof kitSchema>
 
@@ -80,11 +78,6 @@ export function readKit(file: string): Result<KitContent, Failure> {
 function parseKit(content: string, file: string): Result<KitContent, Failure> {
   const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit to find typing errors') =>
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
-  if (/^(?:backup:|## Start from nothing)/m.test(content))
-    return invalid(
-      'it was made by an earlier version of homelab, in a format that this version cannot read',
-      'Follow the steps that are printed on the recovery kit, or use --from DESTINATION',
-    )
   const lineCounter = new LineCounter()
   const document = parseDocument(content, {schema: 'failsafe', lineCounter, prettyErrors: false})
   const [error] = document.errors

@@ -52,7 +52,6 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /assets/style.css': 'view',
   'GET /backups': 'view',
   'GET /configuration': 'view',
-  'GET /messages': 'view',
   'GET /runs': 'view',
   'GET /runs/:run': 'view',
   'GET /services/:name': 'view',

@@ -14,7 +14,7 @@ const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
 const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
-const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string()), cumulative: z.optional(z.boolean())})
+const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string()), cumulative: z.literal(true)})
 
 /** The manifest is written last, so an archive without one is incomplete. */
 const manifestSchema = z.object({
@@ -23,9 +23,9 @@ const manifestSchema = z.object({
   run: z.string(),
   /**
    * A random ID for this copy of the backup. It helps to tell a real second copy from the same file seen through
-   * another mount point. Absent in backups from older homelab versions.
+   * another mount point.
    */
-  nonce: text,
+  nonce: z.string(),
   configFile: text,
   computer: text,
   host: text,
@@ -34,8 +34,8 @@ const manifestSchema = z.object({
   compression: z.enum(['zstd', 'gzip', 'lz4', 'none']),
   /** Checksum of the archive file. */
   sha256: z.string(),
-  /** The block checksums of the archive. Absent in the oldest backups. */
-  seal: z.optional(sealSchema),
+  /** The block checksums of the archive. */
+  seal: sealSchema,
   storedBytes: z.int(),
   /** Total size of the files in the archive. */
   sizeBytes: z.int(),
@@ -48,10 +48,6 @@ const manifestSchema = z.object({
   volume: text,
   notes: text,
   summary: z.optional(z.unknown()),
-  // Old versions of homelab wrote the following fields to a backup's manifest, instead of a single `summary` field.
-  parts: z.optional(z.unknown()),
-  warnings: z.optional(z.unknown()),
-  counts: z.optional(z.boolean()),
 })
 export type Manifest = z.infer<typeof manifestSchema>
 
@@ -118,14 +114,13 @@ export function listedFrom(folder: SharedFolder, manifest: StoredManifest, mediu
   const message = visibleDamage(folder, manifest)
   // Build an ID for the archive file, so that a disk mounted twice does not count as two copies. The ID includes the
   // file's ctime. On filesystems such as FAT, ctime is too coarse to tell copies apart, so add the disk ID.
-  const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {
     receipt: receiptFrom(manifest),
     isAuthentic: manifest.trust === 'signed',
     fingerprint: fingerprintOf(folder, manifest.archive),
     ...(stats !== undefined && {
-      objectId: `${manifest.archive} ${stats.size} ${Math.floor(stats.ctimeMs)}${disk}${nonce}`,
+      objectId: `${manifest.archive} ${stats.size} ${Math.floor(stats.ctimeMs)}${disk} ${manifest.nonce}`,
     }),
     ...(message !== undefined && {damage: {message}}),
   }
@@ -154,7 +149,7 @@ export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): s
 }
 
 function receiptFrom(manifest: Manifest): Receipt {
-  const {computer, configFile, host, notes, parts, run, sizeBytes, volume, warnings} = manifest
+  const {computer, configFile, host, notes, run, sizeBytes, volume} = manifest
   return {
     id: idOf(manifest),
     run,
@@ -163,7 +158,6 @@ function receiptFrom(manifest: Manifest): Receipt {
     storedBytes: manifest.storedBytes,
     checksum: manifest.sha256,
     ...defined({computer, configFile, host, notes, volume}),
-    ...defined(parseSummary(manifest.summary ?? {components: parts, warnings})),
-    ...(manifest.counts === false && {wasRejected: true}),
+    ...defined(parseSummary(manifest.summary)),
   }
 }

@@ -14,10 +14,10 @@ export interface Seal {
   readonly bytes: number
   readonly blocks: string[]
   /**
-   * If true, each block's checksum covers the file from its start to the end of that block. The last one is then the
-   * checksum of the whole file. Absent in older backups.
+   * Each block's checksum covers the file from its start to the end of that block. The last one is then the
+   * checksum of the whole file.
    */
-  readonly cumulative?: boolean | undefined
+  readonly cumulative: true
 }
 
 export interface Checksums {
@@ -97,7 +97,7 @@ export async function* readSealed(
   seal: Seal,
   {fromMedium = false, reusesMemory = false, start = 0}: SealedReadOptions = {},
 ): AsyncGenerator<Uint8Array> {
-  let hash = createHash('sha256')
+  const hash = createHash('sha256')
   let offset = 0
   // Size the buffer to the file. Allocating a whole block for every small file would cause frequent full garbage
   // collections.
@@ -110,7 +110,6 @@ export async function* readSealed(
     if (offset % BLOCK_BYTES !== 0 && offset < seal.bytes) continue
     const expected = seal.blocks[Math.ceil(offset / BLOCK_BYTES) - 1]
     if (hash.copy().digest('base64url') !== expected) throw modifiedFileError(folder, name)
-    if (seal.cumulative !== true) hash = createHash('sha256')
     while (unchecked.length > 0) yield unchecked.shift()!
   }
 }

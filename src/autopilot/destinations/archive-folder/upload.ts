@@ -199,7 +199,6 @@ function manifestOf({at, label, options}: UploadContext, pending: Pending, summa
     volume: options.original?.volume,
     notes: options.original?.notes,
     summary,
-    counts: options.original?.wasRejected ? false : undefined,
   }
 }
 

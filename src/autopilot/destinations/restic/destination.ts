@@ -83,7 +83,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
         const recorded = known.find(({id}) => id === snapshot.id)
         return {
-          receipt: receiptOf(snapshot, service),
+          receipt: receiptOf(snapshot),
           isAuthentic:
             trustOf(snapshot, key) === 'signed' && (recorded !== undefined || !isContested(snapshot, snapshots)),
           objectId: snapshot.id,
@@ -128,7 +128,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
   function files(receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
     return safeTry(async function* () {
       const reading = yield* startReading(receipt, 'recent', () => {})
-      const {format, isOpaque} = contentsOf(reading.record, service)
+      const {format, isOpaque} = contentsOf(reading.record)
       if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format))
         return fail('not-supported', `backup ${receipt.id} is a disk image, which has no file list`)
       const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
@@ -143,7 +143,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       const {id} = found.record
       const damage = yield* found.opened.integrity.verify(id, depth)
       if (damage !== undefined) return ok<ReadResult>({kind: 'damaged', ...damage})
-      return ok<ReadResult>({kind: 'read', sizeBytes: receiptOf(found.record, service).sizeBytes, checksum: id})
+      return ok<ReadResult>({kind: 'read', sizeBytes: receiptOf(found.record).sizeBytes, checksum: id})
     })
   }
 

@@ -31,9 +31,9 @@ export interface SnapshotRead extends OpenRepository {
  * reads it.
  */
 export function payloadOf(reading: SnapshotRead): Payload {
-  const {record, repository, service} = reading
+  const {record, repository} = reading
   const {restic} = repository
-  const contents = contentsOf(record, service)
+  const contents = contentsOf(record)
   const read = (sink: Sink): Async<readonly string[]> => dump(reading, sink).map(() => [])
   const snapshot: ResticSnapshot = {record, restic}
   if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
@@ -56,9 +56,9 @@ export function payloadOf(reading: SnapshotRead): Payload {
  * snapshot is damaged. Also returns the failures of `Restic.run`.
  */
 export function listFiles(reading: SnapshotRead, query?: FileQuery): Async<readonly FileEntry[]> {
-  const {record, repository, service} = reading
-  if (contentsOf(record, service).format === INDEXED) return indexedFiles(readerOf(reading), query)
-  if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
+  const {record, repository} = reading
+  if (contentsOf(record).format === INDEXED) return indexedFiles(readerOf(reading), query)
+  if (contentsOf(record).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
   const {add, files} = fileCollector(query)
 
   // When the user browses folder by folder, also list the parents of the backed-up paths. For a backup of /srv/app, `/`
@@ -90,7 +90,7 @@ function readerOf(reading: SnapshotRead): SnapshotReader {
  */
 function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Async<void> {
   const {record, service} = reading
-  const isTree = [FILES, INDEXED].includes(contentsOf(record, service).format)
+  const isTree = [FILES, INDEXED].includes(contentsOf(record).format)
   const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
   return pipe(reading, args, sink)
 }

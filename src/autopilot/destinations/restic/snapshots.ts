@@ -95,10 +95,10 @@ export function unfinishedTags(service: string, {run}: Label): string[] {
 
 /** Returns the tags of a complete backup, without the signature. */
 export function backupTags(service: string, receipt: Omit<Receipt, 'id'>, contents: Contents): string[] {
-  const {addedBytes, configFile, host, notes, run, sizeBytes, volume, wasRejected} = receipt
+  const {addedBytes, configFile, host, notes, run, sizeBytes, volume} = receipt
   return [
     COMPLETE,
-    ...plainTags({service, run, host, volume, size: sizeBytes, added: addedBytes, counts: wasRejected && 'false'}),
+    ...plainTags({service, run, host, volume, size: sizeBytes, added: addedBytes}),
     ...plainTags({format: contents.format, opaque: contents.isOpaque}),
     ...packedTags('config', configFile),
     ...packedTags('notes', notes),
@@ -106,7 +106,7 @@ export function backupTags(service: string, receipt: Omit<Receipt, 'id'>, conten
   ]
 }
 
-export function receiptOf(snapshot: SnapshotRecord, service: string): Receipt {
+export function receiptOf(snapshot: SnapshotRecord): Receipt {
   const size = Number(tagValue(snapshot, 'size') ?? snapshot.summary?.total_bytes_processed)
   const added = Number(tagValue(snapshot, 'added'))
   return {
@@ -124,20 +124,15 @@ export function receiptOf(snapshot: SnapshotRecord, service: string): Receipt {
       volume: tagValue(snapshot, 'volume'),
       notes: z.string().safeParse(unpack(snapshot, 'notes')).data,
     }),
-    ...summaryOf(snapshot, service),
-    ...(tagValue(snapshot, 'counts') === 'false' && {wasRejected: true}),
+    ...parseSummary(unpack(snapshot, 'summary')),
   }
 }
 
-export function contentsOf(snapshot: SnapshotRecord, service: string): Contents {
+export function contentsOf(snapshot: SnapshotRecord): Contents {
   const format = tagValue(snapshot, 'format')
-  if (format !== undefined && /^\w+$/.test(format))
-    return {format, ...(tagValue(snapshot, 'opaque') !== undefined && {isOpaque: true})}
-  // Snapshots from old versions of homelab have no format tag.
-  if (!snapshot.paths.includes(streamFile(service))) return {format: FILES}
-  const volume = tagValue(snapshot, 'volume')
-  if (volume === undefined) return {format: 'tar'}
-  return {format: /\.vma(?:\.\w+)?$/.test(volume) ? 'vma' : 'tar', isOpaque: true}
+  // A snapshot that someone made with restic itself has no format tag.
+  if (format === undefined || !/^\w+$/.test(format)) return {format: FILES}
+  return {format, ...(tagValue(snapshot, 'opaque') !== undefined && {isOpaque: true})}
 }
 
 /**
@@ -211,14 +206,6 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
   // differently, which would invalidate a signature of the text.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
-}
-
-function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
-  if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
-  // Older homelab versions wrote no `summary` tag. Read the list of backed-up items from their `parts` tag, or else use
-  // the paths that restic recorded.
-  const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
-  return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
 }
 
 /**

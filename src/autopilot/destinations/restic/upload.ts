@@ -97,14 +97,14 @@ function upload(
       const copy = yield* copySnapshot(writing, payload)
       if (copy !== undefined) {
         stored = copy
-        return ok({sizeBytes: receiptOf(copy.record, service).sizeBytes, warnings: []})
+        return ok({sizeBytes: receiptOf(copy.record).sizeBytes, warnings: []})
       }
 
       if (target.destination.isImmutable) {
         const receipt = {...plannedReceipt(plannedSummary), sizeBytes: original?.sizeBytes}
         const {record, warnings} = yield* writeFinal(writing, payload.stream, receipt, key)
         stored = {record}
-        return ok({sizeBytes: receiptOf(record, service).sizeBytes, warnings})
+        return ok({sizeBytes: receiptOf(record).sizeBytes, warnings})
       }
 
       const draft = yield* writeDraft(payload)
@@ -131,7 +131,7 @@ function upload(
       const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
       // If the previous backup went through a staging folder, use one again. Otherwise, restic would see different
       // paths and reread every file.
-      const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
+      const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
       if (tree !== undefined) return writeTree(writing, tree, base?.id)
@@ -169,13 +169,13 @@ function upload(
       const entries = draft?.listEntries?.()
       if (entries !== undefined && original === undefined) await fileLists.write(record.id, entries)
       const isAuthentic = trustOf(record, key) === 'signed'
-      return ok({receipt: receiptOf(record, service), isAuthentic, objectId: record.id})
+      return ok({receipt: receiptOf(record), isAuthentic, objectId: record.id})
     })
   }
 
   function plannedReceipt(summary: Summary | undefined): Omit<Receipt, 'id' | 'sizeBytes'> {
-    const {notes, volume, wasRejected} = original ?? {}
-    return {...label, ...summary, ...defined({notes, volume, wasRejected})}
+    const {notes, volume} = original ?? {}
+    return {...label, ...summary, ...defined({notes, volume})}
   }
 
   function sign({addedBytes, contents, record, sizeBytes}: Draft, summary: Summary): Async<SnapshotRecord> {

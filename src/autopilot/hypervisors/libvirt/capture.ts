@@ -1,7 +1,7 @@
 import {ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
-import type {CaptureContext, Capturer} from '../../catalog/source.js'
+import type {Capturer} from '../../catalog/source.js'
 import type {Component} from '../../settings/component.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {fileCapturer} from '../../sources/capture.js'
@@ -102,12 +102,12 @@ export function domainCapturer(service: ServiceSettings, autopilot: Autopilot): 
         })
       return fileCapturer(service, {...domainFiles, paths}, autopilot)
         .capture(context, use)
-        .map((captured) => ({...captured, components: componentsOf(captured.components, inventory, context)}))
+        .map((captured) => ({...captured, components: componentsOf(captured.components, inventory)}))
     },
   }
 }
 
-function componentsOf(files: readonly Component[], inventory: Inventory, {earlier}: CaptureContext): Component[] {
+function componentsOf(files: readonly Component[], inventory: Inventory): Component[] {
   const [definition] = inventory.paths
   const saved = files.flatMap((component): Component[] => {
     if (component.name === definition) return [{...component, identity: inventory.uuid}]
@@ -116,12 +116,5 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
     // VM's disk after a few days, so no data is lost.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Backups by older homelab versions (those without a VM UUID) did not list passthrough devices as skipped. If the
-  // previous backup is one of those, do not warn that these devices are newly skipped.
-  const recorded = earlier[0]?.components?.find(({name}) => name === definition)
-  const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
-  const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>
-    belongsToHost && followsOlderVersion ? {...component, isIntended: true} : component,
-  )
-  return [...saved, ...leftOut]
+  return [...saved, ...inventory.leftOut]
 }

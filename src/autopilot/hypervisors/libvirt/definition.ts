@@ -40,8 +40,6 @@ export interface Disk {
 /** A disk, device or shared folder of the VM that is not in the backup. */
 export interface LeftOut extends Component {
   readonly leftOut: string
-  /** Set for passed-through hardware and shared host folders, which are not part of the VM's data. */
-  readonly belongsToHost?: true
 }
 
 /**
@@ -151,18 +149,15 @@ export function leftOutOf(domain: Element): LeftOut[] {
     name: `shared folder ${attribute(find(share, 'target'), 'dir')}`,
     leftOut: `the shared files are in ${hostFolderOf(share)} on the host`,
     remedy: 'back up that folder as a service of type generic',
-    belongsToHost: true,
   }))
   const devices = findAll(domain, 'devices/hostdev').map((device): LeftOut => ({
     name: `host device ${hostDeviceName(device)}`,
     leftOut: 'the device is passed through from the host',
-    belongsToHost: true,
   }))
   const bootFiles = ['kernel', 'initrd'].filter((name) => textAt(domain, `os/${name}`) !== '')
   const boot = bootFiles.map((name): LeftOut => ({
     name,
     leftOut: `the file ${textAt(domain, `os/${name}`)} is on the host, outside the VM's disks`,
-    belongsToHost: true,
   }))
   const memory = findAll(domain, 'devices/memory/source/path').map((path): LeftOut => ({
     name: `memory device ${path.textContent}`,

@@ -185,8 +185,7 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // Older homelab versions replaced the backup ID with a Proxmox volume ID once the archive was on a Proxmox storage.
-    // When resuming such a restore, use that volume directly.
+    // A resumed restore of a backup that is on a Proxmox storage continues with that volume.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

@@ -151,7 +151,7 @@ export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
 }
 
 /**
- * Reads the Docker metadata (containers, images, volumes) of a backup. Returns undefined for an older backup that has
+ * Reads the Docker metadata (containers, images, volumes) of a backup. Returns undefined for a backup that has
  * none. Fails with `refused` if it is invalid.
  */
 export function readRecord(metadata: Metadata, programs: Programs): Async<ApplicationRecord | undefined> {

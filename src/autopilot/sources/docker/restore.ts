@@ -161,7 +161,7 @@ function prepare(
 }
 
 /**
- * Returns the top-level paths of a backup, from its list of contents. Very old backups have no such list, so the
+ * Returns the top-level paths of a backup, from its list of contents. If that list is unreadable, the
  * service's current paths are used.
  */
 function outermostPaths(components: readonly string[], {files, programs, service}: Context): Async<readonly string[]> {
@@ -177,8 +177,8 @@ function outermostPaths(components: readonly string[], {files, programs, service
 }
 
 /**
- * Reconstructs the Docker metadata for an older backup that has none. It uses the current containers and the paths in
- * the backup.
+ * Reconstructs the Docker metadata if it could not be read when the backup was made. Uses the current containers and
+ * the paths in the backup.
  */
 function assumedRecord(context: Context, storedPaths: readonly string[]): Async<ApplicationRecord> {
   const {programs, service} = context

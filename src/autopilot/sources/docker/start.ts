@@ -27,7 +27,7 @@ export interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**
-   * True if the container settings in `record` come from the backup. Backups by older homelab versions lack them, so
+   * True if the container settings in `record` come from the backup. If the backup could not record them,
    * they are read from the host just before the restore.
    */
   readonly isRecorded: boolean

@@ -152,17 +152,6 @@ describe('alerts', () => {
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://lab.lan/home/'])
   })
 
-  it('alerts that an earlier version queued are sent with a severity and a next step', async () => {
-    const at = lab.clock.now()
-    const turns = [{at, event: 'node_down', text: 'pve2 is offline'} as const]
-    lab.state.messages.putSubject({key: 'health node pve2', file: lab.settings.file, name: 'node pve2', turns})
-    const columns = '(id, channel, event, service, text, created_at, not_before)'
-    lab.database.run(`insert into outbox ${columns} values ('1', 'phone', 'update_available', 'db', 'x', ?, ?)`, at, at)
-    const [update, outage] = await lab.messages()
-    expect([update?.severity, outage?.severity]).to.deep.equal(['info', 'critical'])
-    expect(outage?.text).to.match(/\nTo see more: homelab autopilot status$/)
-  })
-
   it('a mute without an end does not hide a deleted backup', async () => {
     await lab.night()
     lab.state.messages.mute('db', undefined)

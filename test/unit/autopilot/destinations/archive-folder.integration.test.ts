@@ -10,7 +10,6 @@ import sinon from 'sinon'
 import type {Listed} from '../../../../src/autopilot/catalog/destination.js'
 import type {ArchiveFile, Async, Payload} from '../../../../src/autopilot/catalog/payload.js'
 import type {Receipt} from '../../../../src/autopilot/catalog/records.js'
-import {SigningKey} from '../../../../src/autopilot/destinations/signing.js'
 import {isUnreachableFailure} from '../../../../src/autopilot/settings/run.js'
 import {failAsync} from '../../../../src/domain/failure.js'
 import {ArchiveLab, flipByte, streamOf} from '../../../helpers/autopilot/archive-lab.js'
@@ -107,22 +106,6 @@ describe('archive folders', () => {
       expect(manifest.fileList.sha256).to.equal(sha256(fs.readFileSync(file('files.gz'))))
       expect(execFileSync('tar', ['-tzf', file('tar.gz')]).toString()).to.contain('./srv/photos/a.jpg')
       expect(execFileSync('gzip', ['-dc', file('files.gz')]).toString()).to.contain('"/srv/photos/a.jpg"')
-    })
-
-    it('a manifest from before the catalog gives components, warnings and the rejection', async () => {
-      await backUp()
-      const key = SigningKey.read(lab.at('key'), false)!
-      const parts = [{name: '/srv/photos', files: 1, sizeBytes: 5}]
-      editManifest(({fileList: _list, seal: _seal, signature: _signature, summary: _summary, ...rest}) => {
-        const old = {...rest, parts, warnings: ['slow'], counts: false}
-        return {...old, signature: key.sign(old)}
-      })
-      const [listed] = (await list()).replicas
-      const {ctimeMs, size} = fs.statSync(file('tar.gz'))
-      expect(listed).to.include({isAuthentic: true, fingerprint: `${size} ${ctimeMs}`})
-      expect(listed!.receipt).to.deep.include({components: parts, warnings: ['slow'], wasRejected: true})
-      expect((await verify(listed!.receipt)).kind).to.equal('read')
-      expect(await pathsIn(listed!.receipt)).to.include('/srv/photos/a.jpg')
     })
 
     it('gzip is used if the default compressor is missing, but a chosen compressor is required', async () => {

@@ -32,27 +32,17 @@ describe('sealed files', () => {
     }
   }
 
-  function currentSeal(): Seal {
+  function sealOf(): Seal {
     const sealer = new Sealer()
     sealer.add(data)
     expect(sealer.sha256).to.equal(createHash('sha256').update(data).digest('hex'))
     return sealer.end().seal
   }
 
-  function olderSeal(): Seal {
-    const blocks = [data.subarray(0, BLOCK_BYTES), data.subarray(BLOCK_BYTES)]
-    return {bytes: data.length, blocks: blocks.map((block) => createHash('sha256').update(block).digest('base64url'))}
-  }
-
-  for (const [kind, sealOf] of [
-    ['cumulative checksums', currentSeal],
-    ['the separate checksums of older backups', olderSeal],
-  ] as const) {
-    it(`a seal with ${kind} yields intact blocks, and no byte of a modified one`, async () => {
-      const seal = sealOf()
-      expect(await read(data, seal, BLOCK_BYTES + 30)).to.deep.equal({bytes: 70, isDamaged: false})
-      const modified = Buffer.from(data).fill(0, data.length - 1)
-      expect(await read(modified, seal)).to.deep.equal({bytes: BLOCK_BYTES, isDamaged: true})
-    })
-  }
+  it('a sealed file yields intact blocks, and no byte of a modified one', async () => {
+    const seal = sealOf()
+    expect(await read(data, seal, BLOCK_BYTES + 30)).to.deep.equal({bytes: 70, isDamaged: false})
+    const modified = Buffer.from(data).fill(0, data.length - 1)
+    expect(await read(modified, seal)).to.deep.equal({bytes: BLOCK_BYTES, isDamaged: true})
+  })
 })

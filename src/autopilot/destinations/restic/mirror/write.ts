@@ -91,7 +91,7 @@ export function writeMirror(
  * of it.
  */
 function chooseParent(
-  {mirror, writing: {repository, service}}: Transfer,
+  {mirror, writing: {repository}}: Transfer,
   previous: SnapshotRecord | undefined,
   checkpoints: readonly SnapshotRecord[],
 ): Async<SnapshotRecord | undefined> {
@@ -101,7 +101,7 @@ function chooseParent(
     // (restic's tree ID) matches the one saved on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
-    if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
+    if (previous === undefined || contentsOf(previous).format !== INDEXED) return ok(undefined)
     const dumped = yield* repository.restic.pipe(['dump', previous.id, INDEX_FILE], (bytes) =>
       mirror.replaceIndex(bytes),
     )

@@ -70,7 +70,7 @@ function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): 
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
   // Also keep the older backups that the newest snapshots list as protected. This needs no signature check: at worst, a
   // forged list keeps too many backups.
-  const holds = newest.flatMap((snapshot) => receiptOf(snapshot, '').findings ?? []).flatMap(({holds = []}) => holds)
+  const holds = newest.flatMap((snapshot) => receiptOf(snapshot).findings ?? []).flatMap(({holds = []}) => holds)
   const heldRuns = new Set<string | undefined>(holds.map(({run}) => run))
   return series.filter((snapshot) => keptDays.has(dayOf(snapshot.arrivedAt)) || heldRuns.has(tagValue(snapshot, 'run')))
 }

@@ -165,16 +165,10 @@ export const FAULTS: readonly LiarFault[] = [
     names: itsPath,
   },
   {
-    name: 'a dump ends early',
+    name: 'a dump fails halfway',
     fits: isKind('dump'),
-    programs: () => ({'dump-database': 'head -c 300 "$1" >"${2:-/dev/stdout}"'}),
-    names: itsPath,
-  },
-  {
-    name: 'a dump is that of yesterday',
-    fits: ({part}) => part.kind === 'dump' && !part.path.endsWith('.gz'),
-    programs: () => ({'dump-database': 'exit 0'}),
-    names: itsPath,
+    programs: () => ({'dump-database': 'head -c 300 "$1" >"${2:-/dev/stdout}"; echo connection lost >&2; exit 1'}),
+    names: () => ['connection lost'],
   },
   {
     name: 'tar ends early',

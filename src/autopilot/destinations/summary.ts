@@ -21,7 +21,6 @@ const componentSchema = z.object({
       rows: z.optional(z.int()),
     }),
   ),
-  dump: z.optional(z.object({writes: z.int(), streak: z.int(), modifiedAt: z.optional(z.number()), format: text})),
   leftOut: text,
   isIntended: flag,
   problem: text,

@@ -2,14 +2,12 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async, Payload} from '../catalog/payload.js'
-import type {Receipt} from '../catalog/records.js'
 import type {CaptureContext, Captured, Capturer} from '../catalog/source.js'
 import {isWithin} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
 import type {DatabasePlan} from '../settings/database.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {databasePlans, withDatabases} from './databases.js'
-import {dumpComponents} from './dumps.js'
 import {missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
 import type {ServiceFiles} from './kind.js'
@@ -34,25 +32,21 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   function capture<T>(context: CaptureContext, use: Use<T>): Async<Captured<T>> {
     return safeTry(async function* () {
       await removeLeftovers(autopilot.state)
-      const {value: captured, ...cleanup} = yield* withHooks(service, files, programs, (preStartedAt) =>
+      const {value: captured, ...cleanup} = yield* withHooks(service, files, programs, () =>
         files.write === undefined
-          ? capturePaths(context, preStartedAt, use)
+          ? capturePaths(context, use)
           : captureStaged(service, files.write.bind(files), {...context, programs}, use),
       )
       return ok({...captured, ...cleanup})
     })
   }
 
-  function capturePaths<T>(
-    {earlier, run}: CaptureContext,
-    preStartedAt: number | undefined,
-    use: Use<T>,
-  ): Async<Captured<T>> {
+  function capturePaths<T>({earlier, run}: CaptureContext, use: Use<T>): Async<Captured<T>> {
     return safeTry(async function* () {
       const selection = yield* selectFiles(service, files, autopilot)
-      const components = yield* componentsOf(selection, earlier, preStartedAt)
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
+      const components = yield* componentsOf(selection, previous ?? [])
       const {components: databases, ...used} = yield* withDatabases(sources, {previous, run}, (overlay) =>
         offer(selection, overlay, use),
       )
@@ -61,25 +55,17 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     })
   }
 
-  function componentsOf(
-    selection: Selection,
-    earlier: readonly Receipt[],
-    startedAt: number | undefined,
-  ): Async<Component[]> {
+  function componentsOf(selection: Selection, previous: readonly Component[]): Async<Component[]> {
     return safeTry(async function* () {
-      const previous = earlier[0]?.components ?? []
-      const hookFolder = files.hookFolder?.(service)
       const {components, realPaths} = yield* rootComponents(service, selection, previous, programs)
       const optional = service.paths.length === 0 ? (files.optionalPaths ?? []) : []
       const roots = components.map((root): Component =>
         optional.includes(root.name) ? {...root, mayBeEmpty: true} : root,
       )
-      const hasHook = startedAt !== undefined
-      const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
       // Remove duplicate paths, keeping the last entry. A path that was both requested and excluded is thus recorded as
       // excluded.
-      return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
+      return ok([...new Map([...roots, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
 

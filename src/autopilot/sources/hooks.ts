@@ -14,13 +14,12 @@ const THAW_MS = 2 * 3_600_000
 /**
  * Runs the `pre` hook, freezes the service's files, and calls `read`. Always unfreezes the files and runs the `post`
  * hook afterwards, even after Ctrl-C.
- * @param read receives the start time of the `pre` hook, if any, in seconds since 1970 on the host's clock
  */
 export function withHooks<T>(
   service: ServiceSettings,
   files: Pick<ServiceFiles, 'freeze' | 'hookFolder' | 'thaw'>,
   programs: Programs,
-  read: (preStartedAt: number | undefined) => Async<T>,
+  read: () => Async<T>,
 ): Async<{readonly value: T; readonly cleanupFailure?: Failure}> {
   const {commandMs = COMMAND_MS, host} = service
 
@@ -34,12 +33,9 @@ export function withHooks<T>(
 
   function prepareAndRead(): Async<T> {
     return safeTry(async function* () {
-      const clock =
-        service.pre === undefined ? '' : yield* await programs.run({command: 'date', args: ['+%s.%N'], host})
       yield* await runHook('pre', programs)
       if (files.freeze !== undefined) yield* await files.freeze(service, programs)
-      // Without GNU date, the output is whole seconds followed by other text, which `parseFloat` ignores.
-      return read(Number.parseFloat(clock) || undefined)
+      return read()
     })
   }
 

@@ -3,11 +3,14 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import {isSystemPath} from '../programs/docker/compose-project.js'
 import {isWithin, outermost, query} from '../programs/paths.js'
-import {NO_LONGER_USED, type Component} from '../settings/component.js'
+import type {Component} from '../settings/component.js'
 import {canonicalPath} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {filesBesideBackups} from './backup-folders.js'
 import type {Selection} from './selection.js'
+
+/** The next backup looks for this text in the stored components, to keep reporting the path. */
+const NO_LONGER_USED = 'this path was in an earlier backup, but the service no longer uses it'
 
 /** Shell script that prints each given path that exists and is not empty. */
 const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'

@@ -1,5 +1,5 @@
 import {counted} from '../../../domain/text/lines.js'
-import {reasonText, type Component} from '../../settings/component.js'
+import type {Component} from '../../settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
 import {type Comparison, hasContents} from './compare.js'
 import {isWithinAny} from './paths.js'
@@ -102,7 +102,7 @@ function problemFinding(component: Component, context: ComponentContext): Findin
     kind: 'component-problem',
     subject: name,
     severity: 'problem',
-    message: `${quotedPath(name)} is not protected: ${quoted(reasonText(problem))}`,
+    message: `${quotedPath(name)} is not protected: ${quoted(problem)}`,
     nextStep: retryStep(remedy ?? 'Fix the cause', context),
     holds: recorded?.holds ?? lastHolds(name, context),
   }
@@ -119,7 +119,7 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
     kind: 'component-excluded',
     subject: name,
     severity: 'problem',
-    message: `${quotedPath(name)} is not in the backup: ${quoted(reasonText(leftOut))}`,
+    message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
     nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
     holds: lastHolds(name, context),
   }

@@ -10,15 +10,7 @@ import {readContents, withHostFolder, type BackupSource} from './contents.js'
 import {checkRestore, restoreExactly} from './exact.js'
 import {Journal} from './journal.js'
 import {countDisplaced, undoCommand, type Outcome} from './report.js'
-import {
-  claimDataDirectory,
-  isIncluded,
-  removeKept,
-  serverDirectories,
-  siteOf,
-  unloadedDumps,
-  type Request,
-} from './scope.js'
+import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
 
 const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
@@ -79,7 +71,7 @@ function restore(context: Context, source: BackupSource, request: Request, metad
     const attempt = {id: newRunId(timing.now(), Math.random), backup, part, paths: [...steps.roots.values()]}
     const description = metadata && (await describeService(context))
     const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
-    const warnings = [...skipped, ...unloadedDumps(request)]
+    const warnings = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
     const replace = (): Async<LoadedDatabases> =>

@@ -138,18 +138,6 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
   return pathsOf(servers).flatMap((path) => pathOf(path) ?? [])
 }
 
-/**
- * Returns a warning for each restored database dump that the user must import by hand. These dumps come from the user's
- * `pre` hook. There are no warnings if the backup includes a database server that is restored automatically.
- */
-export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
-  const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')
-  if (part !== undefined || hasServer) return []
-  return components
-    .filter(({dump}) => /^(?:pg|mysql|mongo)/.test(dump?.format ?? ''))
-    .map(({name}) => `${name} was restored as a file; to restore its database, load it into the server yourself`)
-}
-
 function isDisplaced(path: ByteString): boolean {
   return `${path}/`.includes(`/${DISPLACED_FOLDER}/`)
 }

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {backupVerdict, type ServiceStatus} from '../../../../src/autopilot/catalog/status.js'
 import {checkService} from '../../../../src/autopilot/file/checks.js'
-import {unloadedDumps, type Request} from '../../../../src/autopilot/sources/in-place/scope.js'
 import {InspectedService} from '../../../helpers/inspected-service.js'
 
 const DUMP = '/_homelab/databases/postgresql-db-1'
@@ -118,15 +117,4 @@ it('the status table never calls a backup ok if its database is not protected or
   expect(backupVerdict({...status, restoreTest: 'failed'})).to.equal('problem')
   expect(backupVerdict({...status, findings: [{...finding, severity: 'notice'}]})).to.equal('ok')
   expect(backupVerdict({...status, findings: [{...finding, severity: 'problem', destination: 'usb'}]})).to.equal('ok')
-})
-
-describe('the dump of a hook in a restore in place', () => {
-  const dump = {name: '/srv/all.sql', dump: {writes: 2, streak: 2, format: 'pg-dumpall'}}
-  const warningsFor = (...components: object[]): string[] => unloadedDumps({backup: {components}} as unknown as Request)
-
-  it('causes a warning, unless the backup also has the server', () => {
-    expect(warningsFor(dump).join()).to.contain('/srv/all.sql was restored as a file')
-    const server = {name: 'PostgreSQL in /srv/db', database: {engine: 'postgresql', method: 'dump'}}
-    expect(warningsFor(dump, server)).to.deep.equal([])
-  })
 })

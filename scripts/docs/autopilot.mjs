@@ -11,6 +11,7 @@ const z = require('zod/mini')
 const {isSecret} = require('../../src/autopilot/channels/kind.ts')
 const {CHANNELS} = require('../../src/autopilot/channels/list.ts')
 const {autopilotJsonSchema} = require('../../src/autopilot/file/schema.ts')
+const {IGNORED_KEYS} = require('../../src/autopilot/file/settings-of.ts')
 const {SERVICES} = require('../../src/autopilot/services/list.ts')
 const {PRESETS} = require('../../src/autopilot/services/presets.ts')
 const {EVENTS} = require('../../src/autopilot/settings/notification.ts')
@@ -104,6 +105,11 @@ function eventTable() {
   return table(['Event', 'Group', 'Meaning'], rows)
 }
 
+function ignoredKeyList() {
+  const keys = [...IGNORED_KEYS, ['services[].node', 'the autopilot detects which node a guest is on']]
+  return keys.map(([key, reason]) => `- ${code(key)}: ${reason}.`).join('\n')
+}
+
 export function autopilotPage() {
   const customSections = {
     'services[]': serviceSections,
@@ -125,5 +131,8 @@ export function autopilotPage() {
     '## Events',
     'The `on` key of a notification channel accepts event names and the groups `failure`, `success` and `all`.',
     eventTable(),
+    '## Keys without effect',
+    'These keys are accepted so that existing config files load. `homelab autopilot validate` warns about each one, and you can remove them.',
+    ignoredKeyList(),
   ]
 }

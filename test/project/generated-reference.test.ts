@@ -173,7 +173,6 @@ describe('the documented defaults', () => {
     esxi_hosts: [{name: 'esx1', address: 'esx1.lan'}],
     backup: {
       copies: [{name: 'usb', root: '/mnt/usb'}],
-      destinations: [{type: 'nfs', path: '/mnt/nas'}],
       proxmox_backup_server: {
         server: 'pbs',
         datastore: 'main',

@@ -7,7 +7,7 @@ import {parseDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../catalog/read-back.js'
 import type {BackupSettings, DestinationSettings} from '../settings/settings.js'
 import {secretOf, variablesOf, type ConfigContext} from './reading.js'
-import type {RawBackup, RawCopy} from './schema.js'
+import type {RawBackup} from './schema.js'
 
 const DEFAULT_SCHEDULE = '03:30'
 const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
@@ -56,16 +56,11 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
 /** The keys of `backup` that copy destinations inherit unless they set their own value. */
 const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
 
-/** Returns the copy destinations from `backup.copies`, `backup.destinations` and the sync jobs. */
+/** Returns the copy destinations from `backup.copies` and the sync jobs. */
 export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
-  const {copies = [], destinations = []} = raw
-  const others = destinations.map(({name, path, type, ...settings}, at): RawCopy => ({
-    name: name ?? (destinations.findIndex((other) => other.type === type) === at ? type : `${type}-${at + 1}`),
-    ...defined({root: path}),
-    ...settings,
-  }))
+  const {copies = []} = raw
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
-  const copied = [...copies, ...others].map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
+  const copied = copies.map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
     name,
     prune: prune !== false && immutable !== true,
     ...defined({schedule, location: place}),
@@ -101,7 +96,6 @@ function syncJobs({proxmox_backup_server: source}: RawBackup) {
   })
 }
 
-const SYNC_KEYS = /^(?:name|place|schedule|target_datastore|target_server)$/
 const RESTIC_KEYS = /^(?:repository|environment_file)/
 
 /**
@@ -110,18 +104,7 @@ const RESTIC_KEYS = /^(?:repository|environment_file)/
  */
 export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
-  const syncJobKeys = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
-    Object.keys(job)
-      .filter((key) => !SYNC_KEYS.test(key))
-      .map(
-        (key) =>
-          [
-            `backup.proxmox_backup_server.sync_jobs.${at}.${key}`,
-            'set this option on the Proxmox Backup Server',
-          ] as const,
-      ),
-  )
-  const own = Object.keys(raw).flatMap((key) => {
+  return Object.keys(raw).flatMap((key) => {
     const reason =
       !isRestic && RESTIC_KEYS.test(key)
         ? 'this setting applies only to the restic backend'
@@ -130,7 +113,6 @@ export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: str
           : undefined
     return reason === undefined ? [] : [[`backup.${key}`, reason] as const]
   })
-  return [...own, ...syncJobKeys]
 }
 
 /**

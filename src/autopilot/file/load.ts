@@ -109,6 +109,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
         schema: autopilotSchema,
         knownKeys: (at) => keysAt(autopilotSchema, at),
         remedyAt: remedyFor,
+        replacementAt: (at) => REMOVED_KEYS[at.join('.').replace(/^global\./, '')],
         crossChecks,
       }),
     )
@@ -323,6 +324,11 @@ function servicesIn(file: string, content: Result<string, Problem[]>): Result<re
     )
     .map(({values}) => values)
 }
+
+const REMOVED_KEYS = dictionary<string>({
+  'backup.destinations': 'move the entries to backup.copies; rename path to root, and replace type with name',
+  'backup.proxmox_backup_server.fingerprint': 'remove it; the Proxmox storage has the fingerprint',
+})
 
 const REMEDIES = dictionary<string>({
   address: 'use a host name or IP address without https://, e.g. esx1.lan',

@@ -44,12 +44,8 @@ const uniqueName = (noun: string) =>
     `Unique name of the ${noun}. The name can contain letters, digits, dots, dashes and underscores.`,
   )
 
-/**
- * Defines a config key that is accepted but ignored, for compatibility with the config files of other tools. Using the
- * key causes a warning.
- */
-const ignored = <T extends z.ZodMiniType>(schema: T, reason: string) =>
-  optional(schema, `This config key is accepted but ignored. ${reason}`)
+/** Defines a key that existing config files have, but that has no effect. `IGNORED_KEYS` gives the reason. */
+const ignored = <T extends z.ZodMiniType>(schema: T) => optional(schema, 'This config key is accepted but ignored.')
 
 const clusterNode = z.strictObject({
   host: described(text, 'Host name or IP address of the node.'),
@@ -57,14 +53,14 @@ const clusterNode = z.strictObject({
 })
 
 const cluster = z.strictObject({
-  enabled: ignored(z.boolean(), 'The autopilot automatically detects whether a node belongs to a cluster.'),
-  name: ignored(text, 'The autopilot reads the cluster name from Proxmox VE.'),
+  enabled: ignored(z.boolean()),
+  name: ignored(text),
   nodes: optional(z.array(clusterNode), 'More nodes to connect to when `hypervisor.host` is unreachable.'),
-  quorum_required: ignored(z.boolean(), 'The autopilot never changes a cluster that has no quorum.'),
-  migrate_before_update: ignored(z.boolean(), 'A node upgrade always migrates the guests first.'),
-  max_parallel_updates: ignored(count, 'The autopilot upgrades one node at a time.'),
-  ha_aware: ignored(z.boolean(), 'The autopilot detects HA guests automatically.'),
-  ha_manager: ignored(z.boolean(), 'The autopilot detects HA guests automatically.'),
+  quorum_required: ignored(z.boolean()),
+  migrate_before_update: ignored(z.boolean()),
+  max_parallel_updates: ignored(count),
+  ha_aware: ignored(z.boolean()),
+  ha_manager: ignored(z.boolean()),
 })
 
 const hypervisor = z.strictObject({
@@ -110,10 +106,7 @@ const restoreTestAlerts = z.strictObject({
     false,
   ),
   on_failure: optional(z.boolean(), 'Send the event `restore_test_failed` when a restore test fails.', true),
-  include_rto_metrics: ignored(
-    z.boolean(),
-    'Notifications about restore tests always include how long the restore took.',
-  ),
+  include_rto_metrics: ignored(z.boolean()),
 })
 
 const restoreTesting = z.strictObject({
@@ -150,7 +143,7 @@ const restoreTesting = z.strictObject({
     'Minutes to wait before deleting the temporary guest of a restore test, so that you can inspect the guest.',
     0,
   ),
-  test_environment: ignored(z.looseObject({}), 'The temporary guests of restore tests always run without a network.'),
+  test_environment: ignored(z.looseObject({})),
   notifications: optional(restoreTestAlerts, 'Notifications about the results of restore tests.'),
 })
 
@@ -236,25 +229,13 @@ const copy = z.strictObject({
   ),
 })
 
-const destination = z.strictObject({
-  name: optional(identifier, 'Unique name of the backup destination. Default: the value of `type`.'),
-  type: described(
-    z.enum(['local', 'nfs', 'cloud']),
-    'Label that is used as the name of the destination if `name` is not set. It does not affect how backups are stored.',
-  ),
-  path: optional(path, 'Folder on this machine in which to store the backup copies.'),
-  ...z.omit(copy, {name: true, root: true}).shape,
-})
-
-const syncJob = z.looseObject({
+const syncJob = z.strictObject({
   name: optional(identifier, 'Unique name of the backup destination. Default: the value of `target_datastore`.'),
   target_server: described(text, 'Host name of the Proxmox Backup Server that pulls the backups.'),
   target_datastore: described(identifier, 'Datastore on the Proxmox Backup Server that pulls the backups.'),
   schedule: optional(schedule, 'Schedule on which the second Proxmox Backup Server pulls the backups.', 'daily'),
   place: copy.shape.place,
 })
-
-const FROM_STORAGE = 'The autopilot uses the settings of the backup storage as configured in Proxmox VE.'
 
 const backupServer = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to ignore the `proxmox_backup_server` section.', true),
@@ -267,21 +248,21 @@ const backupServer = z.strictObject({
     z.array(syncJob),
     'Other Proxmox Backup Servers that pull backups from this server. `homelab autopilot validate` prints the commands that set up each sync job.',
   ),
-  port: ignored(port, FROM_STORAGE),
-  username: ignored(text, FROM_STORAGE),
-  password: ignored(text, FROM_STORAGE),
-  password_command: ignored(words, FROM_STORAGE),
-  password_file: ignored(text, FROM_STORAGE),
-  password_env: ignored(text, FROM_STORAGE),
-  fingerprint: ignored(text, FROM_STORAGE),
-  verify_ssl: ignored(z.boolean(), FROM_STORAGE),
+  port: ignored(port),
+  username: ignored(text),
+  // A secret needs all of its forms: the recovery bundle rewrites `password_command` to `password_file`.
+  password: ignored(text),
+  password_command: ignored(words),
+  password_file: ignored(text),
+  password_env: ignored(text),
+  verify_ssl: ignored(z.boolean()),
 })
 
 const directStorage = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to ignore the `direct_storage` section.', true),
   path: optional(path, 'Path of the Proxmox storage on the nodes, such as `/mnt/pve/nas`.'),
-  format: ignored(z.enum(['vma', 'tar']), 'Proxmox VE chooses the archive format.'),
-  shared: ignored(z.boolean(), FROM_STORAGE),
+  format: ignored(z.enum(['vma', 'tar'])),
+  shared: ignored(z.boolean()),
   node_paths: optional(
     z.record(z.string(), path),
     'Storage path for individual nodes, by node name. An entry in `node_paths` overrides the backup storage `path` for the guests on that node.',
@@ -322,10 +303,6 @@ const backup = z.strictObject({
     false,
   ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
-  destinations: optional(
-    z.array(destination),
-    'Alternative syntax for `backup.copies`, the list of additional backup destinations. In new config files, prefer `backup.copies` to `backup.destinations`.',
-  ),
   proxmox_backup_server: optional(
     backupServer,
     'Proxmox Backup Server for backups of VMs and containers. `proxmox_backup_server` overrides `direct_storage` and `storage` as the destination of guest backups.',
@@ -690,7 +667,6 @@ export interface RawHealthCheck extends Readonly<Record<string, unknown>> {
 export type RawService = Readonly<Record<string, unknown>> & z.infer<z.ZodMiniObject<typeof commonService>>
 export type RawHypervisor = z.infer<typeof hypervisor>
 export type RawBackup = z.infer<typeof backup>
-export type RawCopy = z.infer<typeof copy>
 export type RawUpdate = z.infer<typeof update>
 
 /** Returns the config keys that the schema allows at a key path, for "did you mean" suggestions. */

@@ -168,7 +168,7 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
 }
 
 /** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
-const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
+export const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
   ['hypervisor.cluster.name', 'the cluster name is detected automatically'],
   ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
@@ -176,16 +176,7 @@ const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time'],
   ['hypervisor.cluster.ha_aware', 'HA guests are detected automatically'],
   ['hypervisor.cluster.ha_manager', 'HA guests are detected automatically'],
-  ...[
-    'port',
-    'username',
-    'password',
-    'password_command',
-    'password_file',
-    'password_env',
-    'fingerprint',
-    'verify_ssl',
-  ].map(
+  ...['port', 'username', 'password', 'password_command', 'password_file', 'password_env', 'verify_ssl'].map(
     (key) =>
       [`backup.proxmox_backup_server.${key}`, 'the autopilot reads this setting from the Proxmox storage'] as const,
   ),

@@ -13,6 +13,8 @@ export interface Vocabulary {
    * string or a list of strings.
    */
   readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
+  /** Returns what to do instead, if the key at a path was removed from the format. */
+  readonly replacementAt?: (path: readonly PropertyKey[]) => string | undefined
 }
 
 /** Explains an issue of zod. Never includes the value, which may be a secret. */
@@ -26,6 +28,8 @@ export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): F
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.map((key) => {
+        const remedy = form.replacementAt?.([...path, key])
+        if (remedy !== undefined) return {path: [...path, key], message: 'is no longer supported', remedy}
         const known = form.knownKeys(path)
         const near = closest(key, known)
         return {

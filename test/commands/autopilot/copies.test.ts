@@ -443,7 +443,7 @@ describe('copies at other destinations', () => {
 
   describe('on backup servers', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
-    const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily', owner: 'me'}
+    const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily'}
     const volumes = () => cluster.simulator.world.store.of('volumes')
     const on = (storage: string): VolumeRecord[] =>
       [...volumes().values()].filter((volume) => volume.storage === storage)
@@ -472,7 +472,6 @@ describe('copies at other destinations', () => {
       expect(stderr)
         .to.contain('proxmox-backup-manager sync-job create')
         .and.contain('offsite is elsewhere (pbs.example.org)')
-      expect(stderr).to.contain('sync_jobs.0.owner has no effect')
       expect(stderr).to.contain('storage add pbs offsite --server pbs.example.org --datastore offsite')
       expect(await status()).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})

@@ -49,6 +49,24 @@ describe('the autopilot config file', () => {
     })
   }
 
+  it('a key without effect causes one warning', async () => {
+    const {warnings} = (await load(fs.readFileSync(path.join(SAMPLES, 'restore-testing.yaml'), 'utf8')))._unsafeUnwrap()
+    expect(warnings.flatMap((warning) => /^(\S+) has no effect/.exec(warning)?.[1] ?? [])).to.deep.equal([
+      'backup.restore_testing.test_environment',
+      'backup.restore_testing.notifications.include_rto_metrics',
+    ])
+  })
+
+  it('a removed key is refused with its replacement, also under global', async () => {
+    expect(await problems('backup: {destinations: [{type: nfs, path: /mnt/nas}]}')).to.deep.equal([
+      '1:10 backup.destinations: is no longer supported (move the entries to backup.copies; rename path to root, and replace type with name)',
+    ])
+    const [problem] = await problems(
+      'global: {backup: {proxmox_backup_server: {server: a, datastore: b, fingerprint: c}}}',
+    )
+    expect(problem).to.contain('fingerprint: is no longer supported (remove it;')
+  })
+
   it('the same keys work under global', async () => {
     const settings = (await load('global: {backup: {retention_days: 30}, timezone: Europe/Berlin}'))._unsafeUnwrap()
     expect(settings.timeZone).to.equal('Europe/Berlin')

@@ -81,15 +81,11 @@ function sectionOf(document: Document, key: string): YAMLMap | undefined {
 
 function setAddress(document: Document, position: number, keys: DestinationConfig['keys']): void {
   const backup = sectionOf(document, 'backup')
-  const itemsOf = (key: string): unknown[] => {
-    const list: unknown = backup?.get(key)
-    return isSeq(list) ? list.items : []
-  }
-  const destination = [backup, ...itemsOf('copies'), ...itemsOf('destinations')][position]
+  const copies: unknown = backup?.get('copies')
+  const destination = [backup, ...(isSeq(copies) ? copies.items : [])][position]
   if (!isMap(destination)) return
   for (const key of Object.keys(destination.toJSON() as object)) if (REPLACED.test(key)) destination.delete(key)
-  const rootKey = itemsOf('destinations').includes(destination) ? 'path' : 'root'
-  for (const [key, value] of Object.entries(keys)) destination.set(key === 'root' ? rootKey : key, value)
+  for (const [key, value] of Object.entries(keys)) destination.set(key, value)
 }
 
 /**

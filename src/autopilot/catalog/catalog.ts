@@ -170,8 +170,7 @@ export class Catalog {
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
-    // Also match backup records with an empty address or disk ID. Older homelab versions did not store these fields,
-    // and they stay empty until the destination is listed again.
+    // The address and disk ID are empty if a backup was recorded before its destination could be listed.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`

@@ -295,6 +295,10 @@ export abstract class AutopilotCommand extends BaseCommand {
       await this.warning(
         `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
       )
+    if (database.outdated !== undefined)
+      this.note(
+        `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
+      )
     this.#databases.set(folder, database)
     return database
   }

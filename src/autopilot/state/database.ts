@@ -1,122 +1,14 @@
-import {randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
-import {CATALOG_MIGRATION} from './catalog-migration.js'
 import {contentsOf, salvage, writeBack, type Contents} from './memory-copy.js'
 import {QueryCache} from './query-cache.js'
+import {SCHEMA, SCHEMA_VERSION} from './schema.js'
 import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
 
 export type {Row, SqliteModule}
 
-const kindIn = (name: string): string =>
-  `case when ${name} = 'internet connection' then 'internet' when ${name} = 'Proxmox VE API' then 'api'
-     when ${name} = 'cluster quorum' then 'quorum' when ${name} glob 'node *' then 'node'
-     when ${name} glob 'capacity of *' then 'capacity' when ${name} glob 'storage *' then 'storage'
-     when ${name} glob '* (external URL)' then 'external' when ${name} is not null then 'service' end`
-
-const keyIn = (name: string): string =>
-  `case when ${name} in ('internet connection', 'Proxmox VE API', 'cluster quorum') then ''
-     when ${name} glob 'node *' then substr(${name}, 6) when ${name} glob 'capacity of *' then substr(${name}, 13)
-     when ${name} glob 'storage * on *' then
-       substr(${name}, instr(${name}, ' on ') + 4) || '/' || substr(${name}, 9, instr(${name}, ' on ') - 9)
-     when ${name} glob 'storage *' then substr(${name}, 9)
-     when ${name} glob '* (external URL)' then substr(${name}, 1, length(${name}) - 15) else ${name} end`
-
-/** Migrations of the database. Each is applied once, in this order, and must not be changed after its release. */
-const MIGRATIONS = [
-  `create table runs (id text primary key, kind text not null, started_at integer not null, ended_at integer) strict;
-   create table steps (
-     run text not null references runs, service text not null, state text not null, started_at integer, ended_at integer,
-     upid text, outcome text, result text, primary key (run, service)) strict;
-   create table backups (
-     service text not null, id text not null, run text not null, time integer not null, size_bytes integer not null,
-     state text not null, checked_at integer not null, primary key (service, id)) strict;
-   create table locks (service text primary key, run text not null, holder text not null, taken_at integer not null) strict;
-   create table outbox (
-     id text not null, channel text not null, event text not null, service text not null, text text not null,
-     created_at integer not null, not_before integer not null, message text, sent_at integer, primary key (id, channel)) strict;
-   create index waiting on outbox (channel, not_before) where sent_at is null;
-   create table roots (path text primary key, id text not null) strict;`,
-  `create table health (
-     id integer primary key, name text not null unique, state text not null, since integer not null,
-     checked_at integer not null, count integer not null, problem text, cause text, response_ms integer) strict;
-   create table results (time integer not null, health integer not null, response_ms integer, primary key (time, health)) strict, without rowid;
-   create table hours (
-     hour integer not null, health integer not null, checks integer not null, failures integer not null,
-     response_ms integer not null, primary key (hour, health)) strict, without rowid;`,
-  `create table updates (service text primary key, found text not null, checked_at integer not null) strict;
-   create table schedules (name text primary key, last integer not null) strict;`,
-  // Migration: add SQL indexes to speed up the dashboard's service pages.
-  `create index runs_by_kind on runs (kind, id);
-   create index steps_by_service on steps (service, run);
-   create index backups_by_time on backups (service, time);
-   create index results_by_health on results (health, time, response_ms);
-   create index hours_by_health on hours (health, hour, checks, failures, response_ms);`,
-  `alter table runs add column file text;`,
-  `alter table outbox add column holder text;`,
-  `create table places (service text not null, place text not null, newest integer not null, primary key (service, place)) strict;`,
-  `alter table backups add column parts text;
-   update backups set state = case state when 'proven' then 'verified' when 'doubtful' then 'unverified' else state end;
-   create table looks (service text primary key, at integer not null, problem text) strict;`,
-  // Migration: identify monitored items by kind and key instead of by display name. For example, `storage local on
-  // pve1` becomes kind `storage` and key `pve1/local`.
-  `create table monitored (
-     id integer primary key, kind text not null, key text not null, state text not null, since integer not null,
-     checked_at integer not null, count integer not null, problem text, cause text, cause_key text, response_ms integer,
-     unique (kind, key)) strict;
-   insert into monitored select id, ${kindIn('name')}, ${keyIn('name')}, state, since, checked_at, count, problem,
-     ${kindIn('cause')}, ${keyIn('cause')}, response_ms from health;
-   drop table health;
-   alter table monitored rename to health;`,
-  `alter table backups add column trace text;
-   alter table backups add column problem text;`,
-  // Migration: add a checksum column for backups. For restic snapshots, copy it from the ID, because the ID is a
-  // checksum.
-  `alter table backups add column checksum text;
-   update backups set checksum = id where length(id) = 64 and id not glob '*[^0-9a-f]*';`,
-  // Migration: add the `subjects` table, which tracks each problem until it is resolved. Fill it from the latest
-  // notification about each problem.
-  `alter table outbox add column phase text;
-   alter table outbox add column cause text;
-   alter table outbox add column subject text;
-   alter table outbox add column seen integer;
-   alter table outbox add column is_doubtful integer;
-   create table subjects (key text primary key, file text not null, name text not null, turns text not null, is_settled integer not null) strict;
-   create table mutes (name text primary key, since integer not null, until integer) strict;
-   update outbox set subject = 'health ' || service, phase = iif(event = 'service_recovered', 'ends', 'begins'), seen = created_at
-     where event in ('service_down', 'service_recovered', 'external_access_failed', 'disk_space_warning', 'quorum_lost', 'node_down');
-   insert into subjects select subject, '', service, json_array(json_object('at', max(created_at), 'event', event, 'text', text)), 0
-     from outbox where subject is not null group by subject;
-   delete from outbox where subject is not null and sent_at is null;
-   delete from subjects where turns like '%"service_recovered"%';
-   create index outbox_by_subject on outbox (subject, channel) where subject is not null;`,
-  `alter table steps add column phases text;`,
-  `create table guests (file text not null, service text not null, guest text not null, primary key (file, service)) strict;`,
-  `create table daemons (holder text not null, file text not null, primary key (holder, file)) strict;`,
-  `create table trials (file text primary key, simulator text not null, since integer not null) strict;
-   create table templates (file text primary key, vmids text not null) strict;`,
-  CATALOG_MIGRATION,
-  `alter table outbox add column title text;`,
-  // Migration: index health check results by time period first. With the service first, each round of checks had to
-  // write one database page per service.
-  `drop index results_by_health;
-   drop index hours_by_health;
-   create index results_by_period on results (time / 600000, health, time, response_ms);`,
-  `create table sightings (service text primary key, seen text not null) strict;`,
-  `alter table daemons add column dashboard text;`,
-  `alter table outbox add column severity text;
-   alter table outbox add column next_step text;`,
-  // Migration: two monitored items were renamed. Open alerts are stored by name, so rename those too.
-  `update subjects set name = 'heartbeat URL' where key = 'health address for heartbeats';
-   update subjects set name = 'config' || substr(name, 10) where key glob 'health autopilot file *';
-   update outbox set subject = (select 'health ' || name from subjects where key = outbox.subject)
-     where subject in (select key from subjects where key glob 'health *' and key != 'health ' || name);
-   update subjects set key = 'health ' || name where key glob 'health *';`,
-]
-
-const HOUR_MS = 3_600_000
 const FILE = 'autopilot.db'
 /**
  * How long an SQL statement waits for another process's transaction. A process that can fall back to an in-memory
@@ -138,6 +30,8 @@ interface Connection {
   readonly sqlite: Sqlite
   /** The path to which a damaged database file was moved before an empty one replaced it. */
   readonly damaged?: string | undefined
+  /** The same for the database of an older version. */
+  readonly outdated?: string | undefined
   /** Why the database file cannot be used. Only set while the database is in memory. */
   readonly outage?: string
   /**
@@ -190,6 +84,11 @@ export class Database {
   /** The path to which the database file was moved, if it was damaged and has been replaced by an empty one. */
   get damaged(): string | undefined {
     return this.connection.damaged
+  }
+
+  /** The path to which this process moved the database of an older version. */
+  get outdated(): string | undefined {
+    return this.connection.outdated
   }
 
   /** Why the database file cannot be used, so that the state is kept in memory. Undefined in normal operation. */
@@ -275,7 +174,7 @@ export class Database {
       inTransaction(disk, () => {
         writeBack(this.connection.sqlite, baseline ?? new Map(), disk)
         // Always write something, to test that the disk is writable even if nothing has changed.
-        disk.exec(`pragma user_version = ${MIGRATIONS.length}`)
+        disk.exec(`pragma user_version = ${SCHEMA_VERSION}`)
       })
       disk.exec(`pragma busy_timeout = ${BUSY_MS.withFallback}`)
     } catch {
@@ -358,7 +257,7 @@ function inTransaction<T>(sqlite: Sqlite, work: () => T): T {
 }
 
 /**
- * Opens, creates or upgrades the database file. A damaged file is renamed. A file written by a newer version of the
+ * Opens or creates the database file. A damaged or older one is moved aside. A file written by a newer version of the
  * autopilot is left untouched.
  */
 function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<Connection, Failure> {
@@ -386,9 +285,8 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
     const damaged = condition === 'damaged' ? moveDamagedFile(file) : undefined
     sqlite ??= connect()
     sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
-    saveBeforeUpgrade(sqlite, file)
-    migrate(sqlite)
-    return ok({mode: 'disk', sqlite, damaged})
+    const outdated = ensureSchema(sqlite, file, connect)
+    return ok({mode: 'disk', sqlite, damaged, outdated})
   } catch (error) {
     sqlite?.close()
     return err(
@@ -403,13 +301,13 @@ function openEmpty(module: SqliteModule, outage: string): Connection {
   const sqlite = new module.DatabaseSync(':memory:')
   // Turn off foreign keys, because rows rescued from a damaged database may refer to rows that could not be read.
   sqlite.exec('pragma foreign_keys = off; pragma temp_store = memory')
-  migrate(sqlite)
+  sqlite.exec(SCHEMA)
   return {mode: 'empty', sqlite, outage}
 }
 
 function openCopy(file: string, module: SqliteModule, outage: string): Connection {
   const {sqlite} = openEmpty(module, outage)
-  salvage(sqlite, file, module, migrate)
+  salvage(sqlite, file)
   // Remove unsent notifications from the in-memory copy of the database. They are still queued in the database file, so
   // keeping both would send them twice.
   sqlite.exec('delete from outbox where sent_at is null')
@@ -424,7 +322,7 @@ const versionOf = (sqlite: Sqlite): number => Number(pragma(sqlite, 'user_versio
 
 function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
   try {
-    if (versionOf(sqlite) > MIGRATIONS.length) return 'newer'
+    if (versionOf(sqlite) > SCHEMA_VERSION) return 'newer'
     return pragma(sqlite, 'quick_check(1)') === 'ok' ? 'intact' : 'damaged'
   } catch (error) {
     // Only SQLITE_CORRUPT and SQLITE_NOTADB mean damage. A full disk or missing permissions do not.
@@ -440,26 +338,39 @@ function moveDamagedFile(file: string): string {
   return movedTo
 }
 
-/** Saves a copy of the database before migrating it, so that the user can downgrade. */
-function saveBeforeUpgrade(sqlite: Sqlite, file: string): void {
-  const version = versionOf(sqlite)
-  if (version === 0 || version >= MIGRATIONS.length) return
-  const copy = `${file}.v${version}-${Math.floor(Date.now() / HOUR_MS)}`
-  // Write to a unique temporary name, because `vacuum into` refuses a file that already exists.
-  const unfinished = `${copy}-${randomUUID()}`
+/**
+ * Creates the tables of a new database, or replaces those of an older version after saving a copy. Returns the path of
+ * that copy. The file itself is not renamed, because SQLite's locks would then no longer keep other processes out.
+ */
+function ensureSchema(sqlite: Sqlite, file: string, connect: () => Sqlite): string | undefined {
+  if (versionOf(sqlite) === SCHEMA_VERSION) return undefined
+  return inTransaction(sqlite, () => {
+    // Another process may have done the work while this one waited for the lock.
+    const version = versionOf(sqlite)
+    if (version >= SCHEMA_VERSION) return undefined
+    const copy = version === 0 ? undefined : `${file}.v${version}`
+    if (copy !== undefined) saveCopy(connect, copy)
+    sqlite.exec('pragma defer_foreign_keys = on')
+    for (const table of tablesOf(sqlite)) sqlite.exec(`drop table "${table}"`)
+    sqlite.exec(`${SCHEMA} pragma user_version = ${SCHEMA_VERSION}`)
+    return copy
+  })
+}
+
+/** Uses a connection of its own, because `vacuum` cannot run in a transaction. */
+function saveCopy(connect: () => Sqlite, copy: string): void {
+  // An interrupted attempt may have left a partial copy.
+  fs.rmSync(copy, {force: true})
+  const reader = connect()
   try {
-    sqlite.exec(`vacuum into '${unfinished.replaceAll("'", "''")}'`)
-    fs.renameSync(unfinished, copy)
+    reader.prepare('vacuum into ?').run(copy)
   } finally {
-    fs.rmSync(unfinished, {force: true})
+    reader.close()
   }
 }
 
-function migrate(sqlite: Sqlite): void {
-  if (versionOf(sqlite) >= MIGRATIONS.length) return
-  inTransaction(sqlite, () => {
-    // Read the schema version again, because another process may have migrated the database in the meantime.
-    for (let at = versionOf(sqlite); at < MIGRATIONS.length; at++)
-      sqlite.exec(`${MIGRATIONS[at] ?? ''}; pragma user_version = ${at + 1}`)
-  })
+function tablesOf(sqlite: Sqlite): string[] {
+  const sql = "select name from sqlite_schema where type = 'table' and name not glob 'sqlite_*'"
+  const rows = sqlite.prepare(sql).all() as Row[]
+  return rows.map((row) => String(row['name']))
 }

@@ -2,7 +2,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import type {Row, Sqlite, SqliteModule} from './sqlite.js'
+import type {Row, Sqlite} from './sqlite.js'
 
 /**
  * RAM disk for a temporary copy of the state database. The regular temporary folder is avoided, because its disk might
@@ -18,9 +18,8 @@ export type Contents = ReadonlyMap<string, ReadonlySet<string>>
  * Rescues every readable row of a database file into an empty database. Only tables and columns that exist in both are
  * copied, so the file may be incomplete or from a newer version. SQLite opens only a temporary copy of the file. Never
  * throws.
- * @param upgrade applies pending migrations to the temporary copy
  */
-export function salvage(target: Sqlite, file: string, module: SqliteModule, upgrade: (copy: Sqlite) => void): void {
+export function salvage(target: Sqlite, file: string): void {
   ignoreErrors(() => {
     const folder = fs.mkdtempSync(path.join(fs.existsSync(RAM_DISK) ? RAM_DISK : os.tmpdir(), 'homelab-state-'))
     try {
@@ -33,9 +32,6 @@ export function salvage(target: Sqlite, file: string, module: SqliteModule, upgr
         fs.chmodSync(copy + suffix, 0o600)
       }
 
-      const sqlite = new module.DatabaseSync(copy)
-      ignoreErrors(() => upgrade(sqlite))
-      sqlite.close()
       copyTables(target, copy)
     } finally {
       fs.rmSync(folder, {recursive: true})

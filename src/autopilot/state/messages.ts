@@ -279,13 +279,11 @@ function subjectOf({file, key, name, turns}: Row): Subject {
 
 function notificationOf(row: Row): StoredNotification {
   const textIn = (column: string): string | undefined => (row[column] ?? undefined) as string | undefined
-  const event = row['event'] as NotificationEvent
   return {
     id: String(row['id']),
     channel: String(row['channel']),
-    event,
-    // Notifications stored by older homelab versions have no severity, so use the default for their event type.
-    severity: (textIn('severity') as Severity | undefined) ?? kindOfEvent(event).severity,
+    event: row['event'] as NotificationEvent,
+    severity: row['severity'] as Severity,
     service: String(row['service']),
     text: String(row['text']),
     createdAt: Number(row['created_at']),

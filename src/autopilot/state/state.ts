@@ -402,7 +402,7 @@ export class AutopilotState {
         .get(service)
         ?.map((update) => JSON.stringify(update)),
     )
-    this.database.run('insert or replace into updates values (?, ?, ?)', service, JSON.stringify(found), this.now())
+    this.database.put('updates', {service, found: JSON.stringify(found)})
     return found.some((update) => update.state !== 'waiting' && !known.has(JSON.stringify(update)))
   }
 
@@ -497,13 +497,7 @@ export class AutopilotState {
     if (free.isErr()) return free
     for (const {holder: lockHolder} of this.database.all('select distinct holder from locks'))
       if (!isAlive(String(lockHolder))) this.database.run('delete from locks where holder = ?', lockHolder ?? null)
-    this.database.run(
-      'insert or replace into locks values (?, ?, ?, ?)',
-      service,
-      run,
-      processIdentity(this.processId),
-      this.now(),
-    )
+    this.database.put('locks', {service, run, holder: this.holder})
     return ok(undefined)
   }
 }

@@ -2,8 +2,6 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {monitored} from '../../../src/autopilot/settings/monitored.js'
-import {HealthRecords} from '../../../src/autopilot/state/health-records.js'
 import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {Database} from '../../../src/autopilot/state/database.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
@@ -15,53 +13,6 @@ describe('the state database', () => {
     const add = (): number => database.run("insert or rollback into roots values ('/mnt', 'a')")
     expect(() => database.transaction(() => [add(), add()])).to.throw('UNIQUE constraint failed')
     expect(database.transaction(add)).to.equal(1)
-  })
-
-  it('is upgraded again after that was interrupted', async () => {
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-database-'))
-    const sqlite = await loadSqlite()
-    try {
-      for (let start = 0; start < 3; start++) {
-        // Each start finds the old database, and the copy that the previous upgrade saved.
-        fs.rmSync(path.join(folder, 'autopilot.db'), {force: true})
-        const old = new sqlite!.DatabaseSync(path.join(folder, 'autopilot.db'))
-        old.exec(fs.readFileSync('test/fixtures/state-version-8.sql', 'utf8'))
-        old.close()
-        Database.open(folder, sqlite)._unsafeUnwrap().close()
-      }
-    } finally {
-      fs.rmSync(folder, {recursive: true, maxRetries: 10})
-    }
-  })
-
-  it('keeps the histories of what older versions have identified by its name', async () => {
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-database-'))
-    const sqlite = (await loadSqlite())!
-    try {
-      const old = new sqlite.DatabaseSync(path.join(folder, 'autopilot.db'))
-      old.exec(fs.readFileSync('test/fixtures/state-version-8.sql', 'utf8'))
-      const names = old.prepare('select name from health order by id').all() as {name: string}[]
-      old.close()
-      const database = Database.open(folder, sqlite)._unsafeUnwrap()
-      const health = new HealthRecords(database)
-      const known = [...health.last().values()]
-      expect(known.map(({name}) => name)).to.deep.equal(names.map(({name}) => name))
-      expect(known.map(({key, kind}) => `${kind}:${key}`)).to.deep.equal([
-        ...['service:db', 'service:web', 'service:dns', 'external:web', 'internet:', 'api:', 'quorum:', 'node:pve1'],
-        ...['node:pve2', 'capacity:pve1', 'capacity:pve2', 'storage:pve1/local', 'storage:nas'],
-      ])
-      expect(health.last().get('web')).to.deep.include({state: 'unreachable', cause: monitored('node', 'pve2')})
-      // A new result continues the history.
-      const [nas] = known.slice(-1)
-      database.transaction(() => health.add([{...nas!, state: 'up'}], nas!.checkedAt))
-      expect(health.hours('dns', 0)).to.have.length(3)
-      const uptime = health.uptime(0, nas!.checkedAt)
-      expect([uptime.get('db'), uptime.get('storage nas')]).to.deep.equal([1, 0.25])
-      expect([health.hours('web', 0).length, health.responses('web', 0, 1).length]).to.deep.equal([2, 2])
-      database.close()
-    } finally {
-      fs.rmSync(folder, {recursive: true, maxRetries: 10})
-    }
   })
 
   it('goes on in memory when the disk is full, with all that was recorded before', async () => {
@@ -78,7 +29,7 @@ describe('the state database', () => {
       const database = open((problem) => problems.push(problem))
       add(database, 'a')
       database.run(
-        "insert into outbox (id, channel, event, service, text, created_at, not_before) values ('', '', '', '', '', 0, 0)",
+        "insert into outbox (id, channel, event, service, text, created_at, not_before, severity) values ('', '', '', '', '', 0, 0, '')",
       )
       database.get('pragma max_page_count = 1')
       database.transaction(() => [add(database, 'b'), add(database, 'c')])
@@ -144,7 +95,6 @@ describe('the fallback of the state database', () => {
     'a newer version': 'alter table roots add column future text; pragma user_version = 999',
     'a missing table': 'drop table locks',
     'a missing column': 'alter table steps drop column ended_at',
-    'an upgrade that fails': 'pragma user_version = 3',
     'a write that is refused': "create trigger refuse before update on steps begin select raise(abort, 'no'); end",
   })) {
     it(`records a run in memory after ${fault}, with the readable rows and one warning`, async () => {
@@ -154,6 +104,37 @@ describe('the fallback of the state database', () => {
       expect([state.isTemporary, state.rootId('/mnt'), problems.length]).to.deep.equal([true, 'disk', 1])
     })
   }
+
+  it('moves an older database aside once, also after an interrupted attempt', async () => {
+    recordRun(stateOf(await open()))
+    await tamper('pragma user_version = 23')
+    fs.writeFileSync(`${file}.v23`, 'partial')
+    const [first, second] = [await open(), await open()]
+    expect([first.outdated, second.outdated]).to.deep.equal([`${file}.v23`, undefined])
+    expect([stateOf(first).runs(1), problems]).to.deep.equal([[], []])
+    const old = new (await loadSqlite())!.DatabaseSync(`${file}.v23`)
+    opened.push(old)
+    expect(old.prepare('select * from runs').all()).to.have.length(1)
+  })
+
+  it('keeps the database that another process rebuilt while this one waited for the lock', async () => {
+    await tamper('pragma user_version = 23')
+    const sqlite = (await loadSqlite())!
+    class Overtaken extends sqlite.DatabaseSync {
+      override exec(sql: string): void {
+        if (sql === 'begin immediate') {
+          const other = Database.open(folder, sqlite)._unsafeUnwrap()
+          recordRun(stateOf(other))
+          other.close()
+        }
+
+        super.exec(sql)
+      }
+    }
+    const database = Database.open(folder, {DatabaseSync: Overtaken})._unsafeUnwrap()
+    opened.push(database)
+    expect([database.outdated, stateOf(database).runs(1).length]).to.deep.equal([undefined, 1])
+  })
 
   it('never changes the file of a newer version', async () => {
     for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name))
@@ -200,7 +181,7 @@ describe('the fallback of the state database', () => {
     state.addRun('run', 'restore', ['photos'])
     state.startStep('run', 'photos')._unsafeUnwrap()
     await tamper(`update steps set result = '{x', phases = '{x';
-      insert into updates values ('photos', '{x', 0); insert into guests values ('lab', 'db', '{x');
+      insert into updates values ('photos', '{x'); insert into guests values ('lab', 'db', '{x');
       insert into templates values ('lab', '5'); insert into subjects values ('health db', 'lab', 'db', '{x', 0)`)
     state.addPhase('run', 'photos', 'reading')
     expect(state.steps('run')[0]?.phases).to.have.length(1)

@@ -1,0 +1,208 @@
+/**
+ * Stored as SQLite's `user_version`. Raise it when `SCHEMA` or the shape of stored JSON changes incompatibly. There are
+ * no migrations: an older database is moved aside, so users lose their run history.
+ */
+export const SCHEMA_VERSION = 24
+
+/** The tables of the state database. Times are in ms since 1970, and a `holder` is a `processIdentity`. */
+export const SCHEMA = `
+-- A job run, such as one night's backups.
+create table runs (
+  id text primary key,
+  kind text not null,
+  started_at integer not null,
+  ended_at integer,
+  file text
+) strict;
+create index runs_by_kind on runs (kind, id);
+
+-- The part of a run that handles one service or node. See Step.
+create table steps (
+  run text not null references runs,
+  service text not null,
+  state text not null,
+  started_at integer,
+  ended_at integer,
+  upid text,
+  outcome text,
+  result text, -- JSON
+  phases text, -- JSON: StepPhase[]
+  primary key (run, service)
+) strict;
+create index steps_by_service on steps (service, run);
+
+-- A lock counts only while its holder is alive. "autopilot deploy" also reads this table, with the sqlite3 program.
+create table locks (
+  service text primary key,
+  run text not null,
+  holder text not null
+) strict;
+
+-- The running daemon.
+create table daemons (
+  holder text primary key,
+  file text not null,
+  dashboard text -- JSON: DashboardAddress
+) strict;
+
+-- A backup at one destination.
+create table replicas (
+  file text not null,
+  service text not null,
+  destination text not null, -- empty for the primary destination
+  address text not null,
+  medium text not null, -- tells rotated disks apart
+  id text not null,
+  time integer not null,
+  replica text not null, -- JSON: Replica
+  primary key (file, service, destination, address, medium, id)
+) strict;
+
+-- The latest attempt to list a service's backups at a destination.
+create table scans (
+  file text not null,
+  service text not null,
+  destination text not null,
+  settings text not null, -- digest of the destination's settings
+  scan text not null, -- JSON: Scan
+  primary key (file, service, destination)
+) strict;
+
+-- Problems and notices, with the backups that they hold.
+create table findings (
+  file text not null,
+  service text not null,
+  id text not null,
+  finding text not null, -- JSON: Finding
+  primary key (file, service, id)
+) strict;
+
+-- What a service's next backup is compared with.
+create table histories (
+  file text not null,
+  service text not null,
+  history text not null, -- JSON: History
+  primary key (file, service)
+) strict;
+
+-- The latest state of each monitored item. See Health.
+create table health (
+  id integer primary key,
+  kind text not null,
+  key text not null,
+  state text not null,
+  since integer not null,
+  checked_at integer not null,
+  count integer not null,
+  problem text,
+  cause text,
+  cause_key text,
+  response_ms integer,
+  unique (kind, key)
+) strict;
+
+-- Single health checks. The index starts with the period, so that a round of checks writes few pages.
+create table results (
+  time integer not null,
+  health integer not null,
+  response_ms integer,
+  primary key (time, health)
+) strict, without rowid;
+create index results_by_period on results (time / 600000, health, time, response_ms);
+
+-- Hourly totals of health checks.
+create table hours (
+  hour integer not null,
+  health integer not null,
+  checks integer not null,
+  failures integer not null,
+  response_ms integer not null,
+  primary key (hour, health)
+) strict, without rowid;
+
+-- Something that alerts are sent about. See Subject.
+create table subjects (
+  key text primary key,
+  file text not null,
+  name text not null,
+  turns text not null, -- JSON: SubjectChange[]
+  is_settled integer not null
+) strict;
+
+-- Queued and sent notifications. See StoredNotification.
+create table outbox (
+  id text not null,
+  channel text not null,
+  event text not null,
+  severity text not null,
+  service text not null,
+  title text,
+  text text not null,
+  next_step text,
+  phase text,
+  cause text,
+  subject text,
+  seen integer,
+  created_at integer not null,
+  not_before integer not null,
+  holder text,
+  message text,
+  sent_at integer,
+  is_doubtful integer,
+  primary key (id, channel)
+) strict;
+create index waiting on outbox (channel, not_before) where sent_at is null;
+create index outbox_by_subject on outbox (subject, channel) where subject is not null;
+
+-- Muted alerts.
+create table mutes (
+  name text primary key,
+  since integer not null,
+  until integer -- null: until the service is healthy again
+) strict;
+
+-- The updates that the last check found.
+create table updates (
+  service text primary key,
+  found text not null -- JSON: AvailableUpdate[]
+) strict;
+
+-- When pending updates were first seen.
+create table sightings (
+  service text primary key,
+  seen text not null -- JSON: Sighting[]
+) strict;
+
+-- The guests that "guests: all" has added.
+create table guests (
+  file text not null,
+  service text not null,
+  guest text not null, -- JSON: KnownGuest
+  primary key (file, service)
+) strict;
+
+-- The cluster's templates.
+create table templates (
+  file text primary key,
+  vmids text not null -- JSON: number[]
+) strict;
+
+-- Has a row while the config file is used with a simulated cluster.
+create table trials (
+  file text primary key,
+  simulator text not null,
+  since integer not null
+) strict;
+
+-- When each scheduled job last ran, and other numbers.
+create table schedules (
+  name text primary key,
+  last integer not null
+) strict;
+
+-- The IDs of backup folders, and other texts.
+create table roots (
+  path text primary key,
+  id text not null
+) strict;
+`

@@ -133,7 +133,7 @@ export class Daemon {
     await Promise.all([
       this.scheduled(current, signal),
       this.every(DELIVERY_MS, current, () => this.outbox.deliver()),
-      this.every(RECONNECT_MS, current, () => this.outage.check()),
+      this.every(RECONNECT_MS, current, () => this.outage.check(this.runs.isIdle)),
       this.every(AUDIT_MS, current, () => auditIfDue(this.autopilot)),
       this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
       ...(settings.copies.length === 0

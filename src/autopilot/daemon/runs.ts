@@ -56,12 +56,19 @@ export class DaemonRuns {
   private readonly copying = new Set<string>()
   /** Caches the last and the next run time of each job. */
   private readonly upcoming = new Map<string, {readonly last: number; readonly at: number; readonly schedule: string}>()
+  /** When each job last started, so that a switch to or from the temporary database neither skips nor repeats it. */
+  private readonly lastStarts = new Map<string, number>()
 
   /** @param log writes a line to the daemon's log */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,
   ) {}
+
+  /** True if this process is executing no run. */
+  get isIdle(): boolean {
+    return this.current.size === 0
+  }
 
   /** The scheduled jobs that the current settings define. */
   get jobs(): readonly Job[] {
@@ -215,11 +222,11 @@ export class DaemonRuns {
   due({begin, name, schedule, windowMs}: Job): Work[] {
     const {settings, state, timing} = this.autopilot
     if (this.checkNotPaused().isErr()) return []
-    return state.transaction(() => {
+    const job = `${name} of ${settings.file}`
+    const work = state.transaction(() => {
       const now = timing.now()
-      // Track a job's last run separately for each config file, because several config files can share one state
-      // database.
-      const job = `${name} of ${settings.file}`
+      const remembered = this.lastStarts.get(name) ?? 0
+      if (remembered <= now && remembered > (state.lastTime(job) ?? 0)) state.setLastTime(job, remembered)
       const last = state.lastTime(job)
       // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
       // wrong.
@@ -237,6 +244,8 @@ export class DaemonRuns {
       state.setLastTime(job, now)
       return [{name, work: begin()}]
     })
+    this.lastStarts.set(name, state.lastTime(job) ?? 0)
+    return work
   }
 
   /**

@@ -3,7 +3,7 @@ import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 
 /**
- * Handles outages of the state database, during which the daemon keeps its state in memory. Tries to reconnect, and
+ * Handles outages of the state database, during which the daemon uses a temporary one. Tries to reconnect, and
  * sends one alert per outage.
  */
 export class StateOutage {
@@ -24,8 +24,9 @@ export class StateOutage {
   /**
    * If the state database has failed, tries to reopen it and reports the outage. Otherwise does nothing, so it is cheap
    * to call regularly.
+   * @param isIdle false while a run is in progress, whose records and locks are in the temporary database
    */
-  async check(): Promise<void> {
+  async check(isIdle: boolean): Promise<void> {
     const {settings, state, timing} = this.autopilot
     if (state.isTemporary) {
       // On a nearly full disk, the database keeps failing and recovering. Send at most one alert per cooldown period.
@@ -35,7 +36,7 @@ export class StateOutage {
         this.#unreported = state.outage
       }
 
-      state.reconnect()
+      if (isIdle) state.reconnect()
       if (state.outage === undefined) {
         this.#isNoticed = false
         this.log('the state database works again')

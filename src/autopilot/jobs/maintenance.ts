@@ -132,7 +132,7 @@ function beyondRetention(autopilot: Autopilot, target: Target, until: number, pl
 function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<Map<string, string[]>> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
-    // Do not prune while the state database is unavailable. Its in-memory substitute may not know which backups are
+    // Do not prune while the state database is unavailable. Its temporary substitute may not know which backups are
     // protected from deletion.
     if (state.isTemporary) return fail('refused', 'the state database is unavailable')
     const expired = new Map<Target, Receipt[]>()
@@ -143,6 +143,8 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<M
       expired.set(target, expiredAt(autopilot, target, time))
     }
 
+    // The database may have failed just now, while the holds were being read.
+    if (state.outage !== undefined) return fail('refused', 'the state database is unavailable')
     const receipts = [...expired.values()].flat()
     const label = {name: updated[0]?.target.name ?? '', action: 'pruning'}
     if (destination !== undefined && receipts.length > 0)

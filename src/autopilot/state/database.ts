@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
-import {contentsOf, salvage, writeBack, type Contents} from './memory-copy.js'
 import {QueryCache} from './query-cache.js'
 import {SCHEMA, SCHEMA_VERSION} from './schema.js'
 import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
@@ -20,13 +19,6 @@ const BUSY_MS = {withoutFallback: 10_000, withFallback: 5000, reconnect: 200}
 class SqliteError extends Error {}
 
 interface Connection {
-  /**
-   * Where the database is kept.
-   * - `disk`: in its file, as normal.
-   * - `copy`: in an in-memory copy, because the file cannot be used.
-   * - `empty`: in an empty in-memory database, because the copy failed too.
-   */
-  readonly mode: 'copy' | 'disk' | 'empty'
   readonly sqlite: Sqlite
   /** The path to which a damaged database file was moved before an empty one replaced it. */
   readonly damaged?: string | undefined
@@ -34,11 +26,6 @@ interface Connection {
   readonly outdated?: string | undefined
   /** Why the database file cannot be used. Only set while the database is in memory. */
   readonly outage?: string
-  /**
-   * The rows that the in-memory fallback database started with. Comparing them with the current rows shows which
-   * changes must be written back to disk.
-   */
-  readonly baseline?: Contents
 }
 
 /** The SQLite database that holds the autopilot's state. All processes of a user share it. */
@@ -57,7 +44,7 @@ export class Database {
   /**
    * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite or a newer homelab wrote the
    * file. Other errors give `unexpected`.
-   * @param onFallback if given, an in-memory database takes over whenever the file becomes unusable, and this callback
+   * @param onFallback if given, an empty temporary database takes over whenever the file becomes unusable, and this callback
    * gets the reason
    */
   static open(
@@ -78,7 +65,7 @@ export class Database {
     if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
     if (onFallback === undefined) return err(opened.error)
     onFallback(opened.error.message)
-    return ok(new Database(file, module, openCopy(file, module, opened.error.message), onFallback))
+    return ok(new Database(file, module, openTemporary(module, opened.error.message), onFallback))
   }
 
   /** The path to which the database file was moved, if it was damaged and has been replaced by an empty one. */
@@ -98,7 +85,7 @@ export class Database {
 
   /** True if the database is in memory. Other processes do not see its changes or locks. */
   get isTemporary(): boolean {
-    return this.connection.mode !== 'disk'
+    return this.outage !== undefined
   }
 
   all(sql: string, ...values: readonly (number | string | null)[]): Row[] {
@@ -142,7 +129,7 @@ export class Database {
 
   /**
    * Runs `work` in an exclusive write transaction. A nested transaction joins the outer one. If the database file
-   * becomes unusable, `work` runs again on an in-memory database.
+   * becomes unusable, `work` runs again on the temporary database.
    */
   transaction<T>(work: () => T): T {
     if (this.#isInTransaction) return work()
@@ -160,22 +147,16 @@ export class Database {
     })
   }
 
-  /**
-   * Switches from the in-memory fallback back to the database file, if the file works again. The changes made in
-   * memory, including locks, are saved to it.
-   */
+  /** Returns to the database file if it works again, and discards the temporary database. */
   reconnect(): void {
     if (!this.isTemporary) return
     const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
     if (opened.isErr()) return
-    const {damaged, sqlite: disk} = opened.value
-    const baseline = damaged === undefined ? this.connection.baseline : undefined
+    const disk = opened.value.sqlite
     try {
-      inTransaction(disk, () => {
-        writeBack(this.connection.sqlite, baseline ?? new Map(), disk)
-        // Always write something, to test that the disk is writable even if nothing has changed.
-        disk.exec(`pragma user_version = ${SCHEMA_VERSION}`)
-      })
+      // A file can be opened even if a table is missing or the disk is full, so test both.
+      for (const table of tablesOf(this.connection.sqlite)) disk.exec(`select 1 from ${table} limit 1`)
+      disk.exec(`pragma user_version = ${SCHEMA_VERSION}`)
       disk.exec(`pragma busy_timeout = ${BUSY_MS.withFallback}`)
     } catch {
       return disk.close()
@@ -204,12 +185,12 @@ export class Database {
     try {
       return work()
     } catch (error) {
-      const {mode, outage = `cannot use ${this.file}: ${textOf(error)}`} = this.connection
-      if (!(error instanceof SqliteError) || this.onFallback === undefined || mode === 'empty') throw error
+      if (!(error instanceof SqliteError) || this.onFallback === undefined || this.isTemporary) throw error
+      const outage = `cannot use ${this.file}: ${textOf(error)}`
       this.close()
-      this.connection = mode === 'disk' ? openCopy(this.file, this.module, outage) : openEmpty(this.module, outage)
-      if (mode === 'disk') this.onFallback(outage)
-      return this.#withFallback(work)
+      this.connection = openTemporary(this.module, outage)
+      this.onFallback(outage)
+      return work()
     }
   }
 }
@@ -286,7 +267,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
     sqlite ??= connect()
     sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
     const outdated = ensureSchema(sqlite, file, connect)
-    return ok({mode: 'disk', sqlite, damaged, outdated})
+    return ok({sqlite, damaged, outdated})
   } catch (error) {
     sqlite?.close()
     return err(
@@ -297,21 +278,10 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
   }
 }
 
-function openEmpty(module: SqliteModule, outage: string): Connection {
+function openTemporary(module: SqliteModule, outage: string): Connection {
   const sqlite = new module.DatabaseSync(':memory:')
-  // Turn off foreign keys, because rows rescued from a damaged database may refer to rows that could not be read.
-  sqlite.exec('pragma foreign_keys = off; pragma temp_store = memory')
-  sqlite.exec(SCHEMA)
-  return {mode: 'empty', sqlite, outage}
-}
-
-function openCopy(file: string, module: SqliteModule, outage: string): Connection {
-  const {sqlite} = openEmpty(module, outage)
-  salvage(sqlite, file)
-  // Remove unsent notifications from the in-memory copy of the database. They are still queued in the database file, so
-  // keeping both would send them twice.
-  sqlite.exec('delete from outbox where sent_at is null')
-  return {mode: 'copy', sqlite, outage, baseline: contentsOf(sqlite)}
+  sqlite.exec(`pragma temp_store = memory; ${SCHEMA}`)
+  return {sqlite, outage}
 }
 
 function pragma(sqlite: Sqlite, name: string): unknown {

@@ -111,11 +111,20 @@ export class AutopilotState {
   }
 
   /**
-   * Switches from the in-memory fallback back to the database file, if the file works again. Everything that was
-   * recorded in memory is saved to it.
+   * Returns to the database file if it works again. What was recorded in the temporary database is lost, so call this
+   * only while this process has no run in progress.
    */
   reconnect(): void {
+    if (!this.isTemporary) return
+    const daemon = this.database.get('select * from daemons')
     this.database.reconnect()
+    if (this.outage !== undefined) return
+    this.transaction(() => {
+      // Runs that ended during the outage could not release their locks in the file.
+      this.database.run('delete from locks where holder = ?', this.holder)
+      // Commands must also find a daemon that started during the outage.
+      if (daemon !== undefined) this.database.put('daemons', daemon)
+    })
   }
 
   transaction<T>(work: () => T): T {

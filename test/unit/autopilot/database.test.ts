@@ -14,39 +14,6 @@ describe('the state database', () => {
     expect(() => database.transaction(() => [add(), add()])).to.throw('UNIQUE constraint failed')
     expect(database.transaction(add)).to.equal(1)
   })
-
-  it('goes on in memory when the disk is full, with all that was recorded before', async () => {
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-database-'))
-    const sqlite = await loadSqlite()
-    const open = (onUnwritable?: (problem: string) => void) =>
-      Database.open(folder, sqlite, onUnwritable)._unsafeUnwrap()
-    const add = (database: Database, name: string): number =>
-      database.run('insert into roots values (?, ?)', name, name.repeat(200_000))
-    const waiting = (database: Database) => database.get('select count(*) as messages from outbox')?.['messages']
-    const roots = (database: Database) => database.all('select path from roots').map((row) => row['path'])
-    try {
-      const problems: string[] = []
-      const database = open((problem) => problems.push(problem))
-      add(database, 'a')
-      database.run(
-        "insert into outbox (id, channel, event, service, text, created_at, not_before, severity) values ('', '', '', '', '', 0, 0, '')",
-      )
-      database.get('pragma max_page_count = 1')
-      database.transaction(() => [add(database, 'b'), add(database, 'c')])
-      expect([roots(database), database.isTemporary]).to.deep.equal([['a', 'b', 'c'], true])
-      // It would be sent again from the disk.
-      expect(waiting(database)).to.equal(0)
-      expect(problems).to.deep.equal([`cannot use ${folder}/autopilot.db: database or disk is full`])
-      database.close()
-      const later = open()
-      expect([roots(later), waiting(later), later.isTemporary]).to.deep.equal([['a'], 1, false])
-      later.get('pragma max_page_count = 1')
-      expect(() => add(later, 'b')).to.throw('full')
-      later.close()
-    } finally {
-      fs.rmSync(folder, {recursive: true, maxRetries: 10})
-    }
-  })
 })
 
 describe('the fallback of the state database', () => {
@@ -93,15 +60,15 @@ describe('the fallback of the state database', () => {
 
   for (const [fault, sql] of Object.entries({
     'a newer version': 'alter table roots add column future text; pragma user_version = 999',
-    'a missing table': 'drop table locks',
-    'a missing column': 'alter table steps drop column ended_at',
-    'a write that is refused': "create trigger refuse before update on steps begin select raise(abort, 'no'); end",
+    'a missing table': 'drop table steps',
+    'a missing column': 'alter table runs drop column started_at',
+    'a write that is refused': "create trigger refuse before insert on steps begin select raise(abort, 'no'); end",
   })) {
-    it(`records a run in memory after ${fault}, with the readable rows and one warning`, async () => {
+    it(`records a run in an empty database after ${fault}, with one warning`, async () => {
       await tamper(sql)
       const state = stateOf(await open())
       recordRun(state)
-      expect([state.isTemporary, state.rootId('/mnt'), problems.length]).to.deep.equal([true, 'disk', 1])
+      expect([state.isTemporary, state.rootId('/mnt'), problems.length]).to.deep.equal([true, undefined, 1])
     })
   }
 
@@ -155,12 +122,31 @@ describe('the fallback of the state database', () => {
     expect(problems).to.have.length(1)
   })
 
-  it('continues with an empty database if a copied row makes a statement fail', async () => {
+  it('repeats a transaction in the temporary database if the disk is full', async () => {
     const database = await open()
-    expect(database.all("select json_extract(id, '$.a') from roots")).to.deep.equal([])
-    recordRun(stateOf(database))
-    expect(problems).to.have.length(1)
+    database.get('pragma max_page_count = 1')
+    stateOf(database).addRun('run', 'backup', ['web', 'x'.repeat(200_000)])
+    expect(stateOf(database).steps('run')).to.have.length(2)
+    expect(problems).to.deep.equal([`cannot use ${file}: database or disk is full`])
     expect(() => database.get('select * from nowhere')).to.throw('no such table')
+  })
+
+  it('returns to the file without the temporary runs, and releases only its own locks', async () => {
+    const database = await open()
+    const state = stateOf(database)
+    const other = new AutopilotState(await open(false), Date.now, process.ppid)
+    state.lock('first', 'web')._unsafeUnwrap()
+    other.lock('second', 'dns')._unsafeUnwrap()
+    database.get('pragma query_only = on')
+    recordRun(state)
+    state.daemons.register('lab')._unsafeUnwrap()
+
+    other.transaction(() => state.reconnect())
+    expect(state.isTemporary, 'while the file is locked').to.equal(true)
+    state.reconnect()
+    expect([state.isTemporary, state.runs(1)]).to.deep.equal([false, []])
+    expect(Object.fromEntries(state.busy())).to.deep.equal({dns: 'second'})
+    expect(other.daemons.find('lab')?.processId).to.equal(process.pid)
   })
 
   it('stops using a database that another connection keeps locked', async () => {
@@ -194,31 +180,5 @@ describe('the fallback of the state database', () => {
     state.addRun('run', 'backup', ['photos', 'unifi'])
     for (const name of ['photos', 'unifi']) state.startStep('run', name)._unsafeUnwrap()
     expect([...state.updating(['unifi', 'wiki'])]).to.deep.equal(['unifi'])
-  })
-
-  it('returns to the file with its runs and locks, and keeps what others wrote in the meantime', async () => {
-    const database = await open()
-    const [state, other] = [stateOf(database), stateOf(await open(false))]
-    state.addRun('first', 'backup', ['web', 'db'])
-    state.startStep('first', 'web')._unsafeUnwrap()
-    database.get('pragma query_only = on')
-    state.endStep('first', 'web', 'ok', {})
-    state.addRun('second', 'backup', ['photos'])
-    state.startStep('second', 'photos')._unsafeUnwrap()
-    other.setRootId('/mnt', 'new disk')
-    other.lock('third', 'dns')._unsafeUnwrap()
-
-    other.transaction(() => state.reconnect())
-    expect(state.isTemporary, 'while the file is locked').to.equal(true)
-    state.reconnect()
-    expect(state.isTemporary).to.equal(false)
-    for (const view of [state, other]) {
-      expect(Object.fromEntries(view.busy())).to.deep.equal({dns: 'third', photos: 'second'})
-      expect(view.steps('first').map((step) => `${step.service} ${step.state}`)).to.deep.equal([
-        'web done',
-        'db planned',
-      ])
-      expect(view.rootId('/mnt')).to.equal('new disk')
-    }
   })
 })

@@ -29,6 +29,8 @@ export interface Installation {
   readonly cacheFolder?: string
   /** Folder that holds the state database and the records needed to undo a restore. */
   readonly stateFolder?: string
+  /** True if the state folder also has the database of another config file. */
+  readonly sharesStateFolder?: boolean
   /** Folder in which processes share the progress of their transfers. */
   readonly progressFolder?: string
   /** Called once per second while transfers are running, and with an empty list after the last one. */

@@ -87,7 +87,7 @@ export class LiarHome {
       {...environment, unique: () => randomUUID(), uid: process.getuid?.(), version: '0'},
       {file, signal, timeZone: 'UTC', onUnapproved: () => {}},
     )
-    this.#database = Database.open(this.at('state'), await loadSqlite())._unsafeUnwrap()
+    this.#database = Database.open(this.at('state/autopilot.db'), await loadSqlite())._unsafeUnwrap()
     const now = (): number => this.now
     const parsed = loaded._unsafeUnwrap()
     this.#autopilot = new Autopilot({
@@ -96,7 +96,7 @@ export class LiarHome {
       signal,
       keyFile: this.at('state', 'key'),
       cacheFolder: this.at('cache', 'autopilot'),
-      catalog: new Catalog(this.#database, parsed.file, now),
+      catalog: new Catalog(this.#database, now),
       drivers: BuiltInDrivers,
       timing: {now, random: Math.random, sleep: systemClock.sleep},
       programs: new Programs({

@@ -30,7 +30,7 @@ export class StubAutopilot extends Autopilot {
       signal: new AbortController().signal,
       folderUse: 'read',
       state: database && new AutopilotState(database, now, process.pid),
-      catalog: database && new Catalog(database, settings.file, now),
+      catalog: database && new Catalog(database, now),
       health: database ? new HealthRecords(database) : {last: () => new Map()},
       connect: async () => fail('unreachable', 'no cluster'),
       login: async () => 'root@pam',

@@ -30,7 +30,7 @@ describe('the dashboard with 200 services and 90 days', () => {
 
   it(`95% of the dashboard's responses take less than ${MAX_MS} ms`, async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
-    const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
+    const database = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
     recordPast(database, past, Date.now(), 90)
     // An offline destination leaves the recorded backups as they are.

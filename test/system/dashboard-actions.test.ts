@@ -85,8 +85,11 @@ describe('actions of the dashboard', () => {
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
     // The Acknowledge action needs an open finding.
-    const database = Database.open(`${lab.folder.path}/state/autopilot`, await loadSqlite())._unsafeUnwrap()
-    new Catalog(database, `${lab.folder.path}/${file}`, Date.now).saveFinding({
+    const database = Database.open(
+      `${lab.folder.path}/state/autopilot/autopilot.db`,
+      await loadSqlite(),
+    )._unsafeUnwrap()
+    new Catalog(database, Date.now).saveFinding({
       id: 'abc123',
       service: 'db',
       kind: 'size-dropped',

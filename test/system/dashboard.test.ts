@@ -115,7 +115,7 @@ describe('dashboard', () => {
     for (let number = 0; number < 12; number++) fs.writeFileSync(path.join(album, `${number}.jpg`), `photo ${number}`)
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
-    const database = Database.open(path.join(home, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
+    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
     recordPast(database, PAST, Date.now())
     await recordRestoreTests(database, path.join(home, 'state/autopilot'))
     const text = 'git: down: https://git.lan answered 502'

@@ -257,7 +257,7 @@ describe('file backups', () => {
         const {backup, run} = await succeeded(lab.backUp())
         await lab.loseState()
         const autopilot = lab.open()
-        autopilot.state.addRun(run, 'backup', ['photos'], autopilot.settings.file)
+        autopilot.state.addRun(run, 'backup', ['photos'])
         const options = {accept: false, parallel: 1, signal: autopilot.signal}
         const {results} = (await autopilot.part(BackupRuns).resume(run, options))._unsafeUnwrap()
         expect(results).to.have.nested.property('[0].value.backup', backup)

@@ -34,10 +34,9 @@ export interface Scan extends Partial<
 
 /** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
 const KEPT_OBSERVATIONS = 8
-const TABLES = ['replicas', 'scans', 'findings', 'histories']
 
 /**
- * Stores the known backups, their check results and their reported problems, separately for each config file. All
+ * Stores the known backups, their check results and their reported problems. All
  * status output is based on this data. It can be rebuilt by listing the backup destinations.
  */
 export class Catalog {
@@ -53,34 +52,8 @@ export class Catalog {
 
   constructor(
     private readonly database: Database,
-    private readonly file: string,
     private readonly now: () => number,
   ) {}
-
-  /**
-   * Reassigns the backup records of a moved or renamed config file to the current config file. Skips services that
-   * already have records under the current file.
-   * @param exists tells whether a config file still exists
-   */
-  claim(services: readonly string[], exists: (file: string) => boolean): void {
-    const sql = 'select distinct file, service from replicas'
-    const owners = this.database.all(sql).map((row) => ({file: String(row['file']), service: String(row['service'])}))
-    const owned = new Set(owners.flatMap(({file, service}) => (file === this.file ? service : [])))
-    for (const {file, service} of owners) {
-      // The config file path can be empty in backup records that were migrated from an older homelab version.
-      const isOrphan = file === '' || (!owned.has(service) && !exists(file))
-      if (!isOrphan || !services.includes(service)) continue
-      this.database.transaction(() => {
-        for (const table of TABLES)
-          this.database.run(
-            `update or replace ${table} set file = ? where file = ? and service = ?`,
-            this.file,
-            file,
-            service,
-          )
-      })
-    }
-  }
 
   /**
    * Returns the result of the last attempt to list a service's backups at a destination. Undefined if there was no
@@ -113,7 +86,7 @@ export class Catalog {
       await work()
     } finally {
       this.#scanBatches--
-      const sql = 'update scans set scan = ? where file = ? and service = ? and destination = ? and scan = ?'
+      const sql = 'update scans set scan = ? where service = ? and destination = ? and scan = ?'
       this.database.transaction(() => {
         for (const {recorded, target, text} of this.#repeatedScans.values())
           this.database.run(sql, text, ...this.#key(target), recorded)
@@ -151,7 +124,7 @@ export class Catalog {
     }
 
     this.#repeatedScans.delete(target.name)
-    const sql = 'insert or replace into scans values (?, ?, ?, ?, ?)'
+    const sql = 'insert or replace into scans values (?, ?, ?, ?)'
     this.database.run(sql, ...this.#key(target), settingsDigest(target), text)
   }
 
@@ -171,7 +144,7 @@ export class Catalog {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
     // The address and disk ID are empty if a backup was recorded before its destination could be listed.
-    const sql = `select replica from replicas where file = ? and service = ? and destination = ?
+    const sql = `select replica from replicas where service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
     const values = [...this.#key(target), scan?.address ?? null, scan?.medium ?? null]
@@ -192,7 +165,7 @@ export class Catalog {
   replicasOnOtherMedia(target: Target): Replica[] {
     const {address, medium = ''} = this.scan(target) ?? {}
     if (address === undefined) return []
-    const sql = `select replica from replicas where file = ? and service = ? and destination = ?
+    const sql = `select replica from replicas where service = ? and destination = ?
       and address = ? and medium not in ('', ?) order by time desc, id`
     return this.database.all(sql, ...this.#key(target), address, medium).flatMap((row) => parseReplica(row) ?? [])
   }
@@ -202,7 +175,7 @@ export class Catalog {
    * (ms since 1970).
    */
   formerAddresses(target: Target, since: number): string[] {
-    const sql = `select distinct address from replicas where file = ? and service = ? and destination = ?
+    const sql = `select distinct address from replicas where service = ? and destination = ?
       and address not in ('', ?) and time > ?`
     const address = this.scan(target)?.address
     if (address === undefined) return []
@@ -227,7 +200,7 @@ export class Catalog {
     const values = [...this.#key(target), address, medium, id, time, JSON.stringify({...replica, observations})]
     this.database.transaction(() => {
       this.forget(target, id)
-      this.database.run('insert into replicas values (?, ?, ?, ?, ?, ?, ?, ?)', ...values)
+      this.database.run('insert into replicas values (?, ?, ?, ?, ?, ?, ?)', ...values)
     })
   }
 
@@ -244,21 +217,21 @@ export class Catalog {
 
   forget(target: Target, id: string): void {
     const {address = '', medium = ''} = this.scan(target) ?? {}
-    const sql = `delete from replicas where file = ? and service = ? and destination = ? and id = ?
+    const sql = `delete from replicas where service = ? and destination = ? and id = ?
       and address in ('', ?) and medium in ('', ?)`
     this.database.run(sql, ...this.#key(target), id, address, medium)
   }
 
   /** True if a service has a backup at any destination. */
   hasReplicas(service: string): boolean {
-    return this.database.get('select 1 from replicas where file = ? and service = ?', this.file, service) !== undefined
+    return this.database.get('select 1 from replicas where service = ?', service) !== undefined
   }
 
   /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
   findings(service?: string): Finding[] {
-    const sql = 'select finding from findings where file = ? and service = coalesce(?, service)'
+    const sql = 'select finding from findings where service = coalesce(?, service)'
     return this.database
-      .all(sql, this.file, service ?? null)
+      .all(sql, service ?? null)
       .flatMap((row) => parseJson<Finding>(row['finding']) ?? [])
       .sort((a, b) => a.openedAt - b.openedAt)
   }
@@ -269,20 +242,20 @@ export class Catalog {
 
   saveFinding(finding: Finding): void {
     const {id, service} = finding
-    this.database.put('findings', {file: this.file, service, id, finding: JSON.stringify(finding)})
+    this.database.put('findings', {service, id, finding: JSON.stringify(finding)})
   }
 
   forgetFinding({id, service}: Finding): void {
-    this.database.run('delete from findings where file = ? and service = ? and id = ?', this.file, service, id)
+    this.database.run('delete from findings where service = ? and id = ?', service, id)
   }
 
   history(service: string): History | undefined {
-    const row = this.database.get('select history from histories where file = ? and service = ?', this.file, service)
+    const row = this.database.get('select history from histories where service = ?', service)
     return row && parseJson<History>(row['history'])
   }
 
   saveHistory(service: string, history: History): void {
-    this.database.run('insert or replace into histories values (?, ?, ?)', this.file, service, JSON.stringify(history))
+    this.database.run('insert or replace into histories values (?, ?)', service, JSON.stringify(history))
   }
 
   /**
@@ -291,11 +264,7 @@ export class Catalog {
    */
   dropUnreadable(service: string): boolean {
     const drop = (table: string, column: string): number =>
-      this.database.run(
-        `delete from ${table} where file = ? and service = ? and not json_valid(${column})`,
-        this.file,
-        service,
-      )
+      this.database.run(`delete from ${table} where service = ? and not json_valid(${column})`, service)
     return drop('findings', 'finding') + drop('histories', 'history') > 0
   }
 
@@ -309,7 +278,7 @@ export class Catalog {
   }
 
   #scanRow(target: Target) {
-    const sql = 'select settings, scan from scans where file = ? and service = ? and destination = ?'
+    const sql = 'select settings, scan from scans where service = ? and destination = ?'
     return this.database.get(sql, ...this.#key(target))
   }
 
@@ -317,8 +286,8 @@ export class Catalog {
    * Returns the database key for a service at a destination. The primary destination is stored under an empty name, so
    * it cannot collide with the name of a copy destination.
    */
-  #key({destination, service}: Target): [string, string, string] {
-    return [this.file, service.name, destination.isPrimary ? '' : destination.name]
+  #key({destination, service}: Target): [string, string] {
+    return [service.name, destination.isPrimary ? '' : destination.name]
   }
 }
 

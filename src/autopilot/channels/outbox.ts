@@ -72,7 +72,7 @@ export class Outbox {
         text,
         ...defined({effect, since, title, severity, nextStep: step, outage: root}),
       }
-      const subject = {key, file: settings.file, name, turns: [...known.turns, turn]}
+      const subject = {key, name, turns: [...known.turns, turn]}
       informed = this.settle(isEnd ? this.resolved(subject) : subject)
     }
 
@@ -151,7 +151,7 @@ export class Outbox {
 
   private settleAll(): void {
     const {messages} = this.autopilot.state
-    for (const subject of messages.unsettled(this.autopilot.settings.file))
+    for (const subject of messages.unsettled())
       if (this.isRemovedService(subject)) messages.putSubject({...subject, turns: []}, true)
       else this.settle(subject)
   }

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 
@@ -9,7 +8,6 @@ import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
 import {exitCodeOfResults, failedText, previewsOf, showResults} from '../../cli/output/results.js'
 import {localZone, timingOf} from '../../cli/process/environment.js'
-import {AUTOPILOT_FILE} from '../../config/autopilot-files.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
@@ -26,7 +24,14 @@ import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {BuiltInDrivers} from '../destinations/list.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
-import {findAutopilotFile, isDefaultFile, loadAutopilot, signingKeyFile, type AutopilotOptions} from '../file/load.js'
+import {
+  findAutopilotFile,
+  isDefaultFile,
+  isRecoveryFile,
+  loadAutopilot,
+  signingKeyFile,
+  type AutopilotOptions,
+} from '../file/load.js'
 import {AllGuests} from '../hosts/all-guests.js'
 import {isDeployed} from '../hypervisors/proxmox/deployed.js'
 import {Programs} from '../programs/program.js'
@@ -37,6 +42,7 @@ import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {withConfigFile, withLocalFlag} from '../settings/suggested-commands.js'
 import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type Target} from '../settings/target.js'
 import {Database} from '../state/database.js'
+import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../state/database-file.js'
 import {HealthRecords} from '../state/health-records.js'
 import {checkNotPaused} from '../state/pause.js'
 import {trackTrial} from '../state/trial.js'
@@ -135,14 +141,13 @@ export abstract class AutopilotCommand extends BaseCommand {
   readonly #databases = new Map<string, Database>()
   /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
-  #file: string | undefined
   #isParsed = false
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
   #connected: Result<Pve, Failure> | undefined
 
   protected get file(): string | undefined {
-    return this.#file ?? (this.globals as {readonly file?: string}).file
+    return (this.globals as {readonly file?: string}).file
   }
 
   /**
@@ -253,8 +258,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const settings = await this.fileSettings()
     if (settings.guests === undefined) return settings
     const autopilot = await this.openWith(settings, 'read')
-    if (!this.needsGuests)
-      return this.unwrap(this.load({guests: autopilot.state.guests(settings.file), onUnapproved() {}}))
+    if (!this.needsGuests) return this.unwrap(this.load({guests: autopilot.state.guests(), onUnapproved() {}}))
     this.#connected = await this.#connect(settings)
     const guests = await autopilot.part(AllGuests).refresh(this.#connected, this.needsGuests === 'quick')
     if (guests.isErr() && this.needsGuests === 'later')
@@ -279,16 +283,38 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.openWith(settings, folderUse)
   }
 
-  async #database(settings: AutopilotSettings): Promise<Database> {
+  /**
+   * Opens the database of a config file. A recovery gets two. Its runs and locks go to the database of the real config
+   * file, so that a half-restored service is not backed up. Its catalog is separate, because it may describe other
+   * destinations.
+   */
+  async #databasesOf(settings: AutopilotSettings): Promise<{database: Database; catalogDatabase: Database}> {
+    const {environment} = this
     const folder = await this.stateFolder(settings)
-    const known = this.#databases.get(folder)
+    if (!isRecoveryFile(environment, settings.file)) {
+      const database = await this.#database(path.join(folder, databaseName(environment, settings.file)))
+      return {database, catalogDatabase: database}
+    }
+
+    const real = findAutopilotFile(environment, {file: this.file, onUnapproved() {}}).unwrapOr(settings.file)
+    const name = isRecoveryFile(environment, real) ? DEFAULT_DATABASE : databaseName(environment, real)
+    return {
+      database: await this.#database(path.join(folder, name)),
+      catalogDatabase: await this.#database(
+        path.join(folder, 'recovery-catalogs', databaseName(environment, settings.file)),
+      ),
+    }
+  }
+
+  async #database(file: string): Promise<Database> {
+    const known = this.#databases.get(file)
     if (known !== undefined) return known
     const onFallback = (problem: string): void => {
       this.#outage = `${problem}; ${this.memoryFallbackNote}. Check the free space and permissions, or rename the database file to start a new state database`
       void this.warning(this.#outage)
     }
     const database = this.unwrap(
-      Database.open(folder, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
+      Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
     )
     this.onClose(() => database.close())
     if (database.damaged !== undefined)
@@ -299,12 +325,12 @@ export abstract class AutopilotCommand extends BaseCommand {
       this.note(
         `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
       )
-    this.#databases.set(folder, database)
+    this.#databases.set(file, database)
     return database
   }
 
   protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
-    const database = await this.#database(settings)
+    const {catalogDatabase, database} = await this.#databasesOf(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
     // Keep the latest cluster connection, to check later whether the cluster is simulated. A simulator behind a
@@ -314,7 +340,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const hosts = simulatedHosts(() => autopilot.cluster())
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
     const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
-    if (simulator.isOk()) trackTrial(database, {file: settings.file, onHosts}, simulator.value, timing.now())
+    if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,
@@ -326,9 +352,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     )
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
-    const catalog = new Catalog(database, settings.file, () => timing.now())
-    const names = withExport(settings).map(({name}) => name)
-    catalog.claim(names, (file) => fs.existsSync(file))
+    const catalog = new Catalog(catalogDatabase, () => timing.now())
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const autopilot: Autopilot = new Autopilot({
       settings,
@@ -340,6 +364,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
       stateFolder: await this.stateFolder(settings),
+      sharesStateFolder: hasSeveralDatabases(await this.stateFolder(settings)),
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
       onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),
@@ -384,27 +409,6 @@ export abstract class AutopilotCommand extends BaseCommand {
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
     const found = await clusterContext(this.environment, cluster, typed)
     return isSimulated(found.unwrapOr(undefined), this.environment, file)
-  }
-
-  /** Returns an `Autopilot` instance for the config file with which the given run was started. */
-  protected async openFor(run: string, autopilot: Autopilot): Promise<Autopilot> {
-    const {settings, state} = autopilot
-    const {file = settings.file} = state.runs(1, run)[0] ?? {}
-    if (file === settings.file) return autopilot
-    // The run was started with a different config file. If that is a project's `homelab-autopilot.yaml`, someone may
-    // have edited it since, so the user must confirm it with `--file`.
-    if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
-      return this.fail(
-        failure('refused', `run ${run} was started with the config file ${file}, not with ${settings.file}`, {
-          hint: `To resume the run: homelab autopilot resume ${run} --file ${shellWord(file)}`,
-        }),
-      )
-    }
-
-    this.#file = file
-    this.#alone = undefined
-    this.#loaded = undefined
-    return this.open('create')
   }
 
   /** Returns the named services, or all services with backups enabled if no names are given. */

@@ -222,16 +222,15 @@ export class DaemonRuns {
   due({begin, name, schedule, windowMs}: Job): Work[] {
     const {settings, state, timing} = this.autopilot
     if (this.checkNotPaused().isErr()) return []
-    const job = `${name} of ${settings.file}`
     const work = state.transaction(() => {
       const now = timing.now()
       const remembered = this.lastStarts.get(name) ?? 0
-      if (remembered <= now && remembered > (state.lastTime(job) ?? 0)) state.setLastTime(job, remembered)
-      const last = state.lastTime(job)
+      if (remembered <= now && remembered > (state.lastTime(name) ?? 0)) state.setLastTime(name, remembered)
+      const last = state.lastTime(name)
       // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
       // wrong.
       if (last === undefined || last > now) {
-        state.setLastTime(job, now)
+        state.setLastTime(name, now)
         return []
       }
 
@@ -241,10 +240,10 @@ export class DaemonRuns {
       const at = next === undefined ? Number.POSITIVE_INFINITY : next * 1000
       this.upcoming.set(name, {last, at, schedule})
       if (at > now) return []
-      state.setLastTime(job, now)
+      state.setLastTime(name, now)
       return [{name, work: begin()}]
     })
-    this.lastStarts.set(name, state.lastTime(job) ?? 0)
+    this.lastStarts.set(name, state.lastTime(name) ?? 0)
     return work
   }
 
@@ -260,8 +259,12 @@ export class DaemonRuns {
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
-    const open = state.runs(RECENT_RUNS).filter(({endedAt, file = settings.file, id, kind, startedAt}) => {
-      if (endedAt !== undefined || file !== settings.file || active.has(id) || this.current.has(id)) return false
+    const recent = state.runs(RECENT_RUNS)
+    const isRecovering = recent.some(({endedAt, kind}) => kind === 'recover' && endedAt === undefined)
+    const open = recent.filter(({endedAt, id, kind, startedAt}) => {
+      if (endedAt !== undefined || active.has(id) || this.current.has(id)) return false
+      // `recover` resumes its own restores, which need its temporary config.
+      if (kind === 'restore' && isRecovering) return false
       const steps = state.steps(id)
       // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
       // from its start.

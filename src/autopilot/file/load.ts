@@ -65,13 +65,17 @@ export function recoveryFolder(environment: AppEnvironment): string {
   return path.join(stateFolder(environment), 'recovery')
 }
 
+/** True for the temporary config file of a recovery. */
+export function isRecoveryFile(environment: AppEnvironment, file: string): boolean {
+  return file.startsWith(`${recoveryFolder(environment)}${path.sep}`)
+}
+
 /**
  * Returns the path of the signing key for a config file. During a recovery, the recovered key is next to the temporary
  * config file.
  */
 export function signingKeyFile(environment: AppEnvironment, file: string): string {
-  const isRecovery = file.startsWith(`${recoveryFolder(environment)}${path.sep}`)
-  return path.join(isRecovery ? path.dirname(file) : configFolder(environment), SIGNING_KEY)
+  return path.join(isRecoveryFile(environment, file) ? path.dirname(file) : configFolder(environment), SIGNING_KEY)
 }
 
 /** True if commands find a config file at this path without `--file`. */

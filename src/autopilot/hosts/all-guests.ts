@@ -27,14 +27,14 @@ export class AllGuests {
    */
   async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
-    const before = state.guests(settings.file)
+    const before = state.guests()
     const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before, isQuick)
     if (read.isErr() && before.length === 0) return err(read.error)
     // If the cluster is unreachable, use the stored list of guests. Match them to services again, because the config
     // file may have changed.
     const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
     const guests = next.filter((guest) => !guest.isGone || this.isStored(guest))
-    if (!isDeepStrictEqual(guests, before)) state.setGuests(settings.file, guests)
+    if (!isDeepStrictEqual(guests, before)) state.setGuests(guests)
     return ok(guests)
   }
 
@@ -72,13 +72,13 @@ export class AllGuests {
    * known value is read from the state database.
    */
   private withTemplates(guests: readonly Guest[]): readonly Guest[] {
-    const {settings, state} = this.autopilot
-    const before = state.templates(settings.file)
+    const {state} = this.autopilot
+    const before = state.templates()
     const completed = guests.map((guest) =>
       isNameUnknown(guest) && before.includes(guest.vmid) ? {...guest, template: true} : guest,
     )
     const templates = completed.filter(({template}) => template).map(({vmid}) => vmid)
-    if (!isDeepStrictEqual(templates, before)) state.setTemplates(settings.file, templates)
+    if (!isDeepStrictEqual(templates, before)) state.setTemplates(templates)
     return completed
   }
 

@@ -130,6 +130,6 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
  * Returns the database key under which a destination's immutability test results are saved. It includes the address,
  * because a destination can have two: a Proxmox storage and a restic repository.
  */
-function keyOf({catalog, settings}: Autopilot, target: Target): string {
-  return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`
+function keyOf({catalog}: Autopilot, target: Target): string {
+  return `immutable ${JSON.stringify([target.destination.name, catalog.scan(target)?.address])}`
 }

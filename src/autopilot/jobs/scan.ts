@@ -121,11 +121,13 @@ function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
  * True if this installation made the backup and is therefore allowed to prune it. The check is needed because another
  * installation might back up the same guest to the same storage.
  */
-export function isManaged({settings, state}: Autopilot, {isExternal, receipt}: Replica): boolean {
+export function isManaged({installation, settings, state}: Autopilot, {isExternal, receipt}: Replica): boolean {
   const {computer, configFile, run} = receipt
   if (isExternal) return false
   // This is the autopilot's copy of someone else's backup.
   if (isExternalRun(run)) return true
+  // Guest backups do not name their config file. If there are several, only the record of the run proves ownership.
+  if (configFile === undefined && installation.sharesStateFolder === true) return state.runs(1, run).length > 0
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
 }
 
@@ -271,12 +273,12 @@ function recordDeletedReplicas(
  * installation.
  */
 function originOf(
-  {settings, state}: Autopilot,
+  {settings}: Autopilot,
   {service}: Target,
   listed: Listed,
   own: readonly Receipt[],
 ): string | undefined {
-  const {computer, host} = listed.receipt
+  const {computer, configFile, host} = listed.receipt
   if (listed.origin !== undefined) return listed.origin
   if (host !== undefined && host !== addressOf(service.host)) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
   if (!listed.isAuthentic) {
@@ -284,13 +286,10 @@ function originOf(
     return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
   }
 
-  // Guest backups do not record which config file they were made with, so look it up in the run history.
-  const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
-  const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
   // The backup was made with a different config file, which may be ours under an old name. Assume so if that file no
   // longer exists, unless all of our known backups came from other files.
-  const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
+  const isPredecessor = own.length === 0 || own.some((receipt) => receipt.configFile === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
 

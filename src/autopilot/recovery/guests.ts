@@ -28,7 +28,7 @@ export function bundledGuests(autopilot: Autopilot): Async<BundledGuest[]> {
     const {guests} = yield* pve.repository(Inventory).current({})
 
     async function describe(service: ServiceSettings): Promise<BundledGuest | undefined> {
-      const key = `bundled guest ${service.name} ${settings.file}`
+      const key = `bundled guest ${service.name}`
       const before = Result.fromThrowable(() => JSON.parse(state.rootId(key) ?? '') as CachedGuest)().unwrapOr(
         undefined,
       )

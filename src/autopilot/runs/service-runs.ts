@@ -77,7 +77,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
    * @param isScheduled if true, this run replaces the pending retries of earlier runs
    */
   plan(targets: readonly Target[], isScheduled = false): string {
-    const {settings, state, timing} = this.autopilot
+    const {state, timing} = this.autopilot
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
@@ -86,7 +86,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true)
           this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
-      state.addRun(run, this.kind, names, settings.file)
+      state.addRun(run, this.kind, names)
       state.lock(run, runLockName(run))
     })
     return run

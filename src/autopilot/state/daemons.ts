@@ -2,7 +2,6 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {parseJson, type Database} from './database.js'
 import {processIdentity, isAlive} from '../../config/process/identity.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
@@ -17,8 +16,6 @@ export interface DashboardAddress {
 
 export interface RunningDaemon {
   readonly processId: number
-  /** Path of the daemon's config file. */
-  readonly file: string
   /** The address of the daemon's dashboard. Undefined until the daemon has opened its port. */
   readonly dashboard: DashboardAddress | undefined
 }
@@ -39,7 +36,7 @@ export class DaemonRecords {
    * Locks the state folder until this daemon stops. A file lock also works between Docker containers, which cannot see
    * each other's processes. Fails with `conflict` if another daemon holds the lock.
    */
-  async lock(folder: string, file: string): Promise<Result<void, Failure>> {
+  async lock(folder: string): Promise<Result<void, Failure>> {
     const sqlite = await loadSqlite()
     try {
       // Node.js has no file locks. SQLite holds one for as long as a write transaction is open.
@@ -51,20 +48,20 @@ export class DaemonRecords {
       // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
       if (!String(error).includes('database is locked')) return ok(undefined)
       const [other] = this.#running()
-      if (other !== undefined) return alreadyRunning(other, file)
+      if (other !== undefined) return alreadyRunning(other)
       return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
-        hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder',
+        hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder. If it has another config file, set a separate state_dir',
       })
     }
   }
 
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
-  register(file: string): Result<void, Failure> {
+  register(): Result<void, Failure> {
     return this.database.transaction(() => {
       const [other] = this.#running()
-      if (other !== undefined) return alreadyRunning(other, file)
+      if (other !== undefined) return alreadyRunning(other)
       this.database.run('delete from daemons')
-      this.database.put('daemons', {holder: processIdentity(this.processId), file})
+      this.database.put('daemons', {holder: processIdentity(this.processId)})
       return ok(undefined)
     })
   }
@@ -81,9 +78,9 @@ export class DaemonRecords {
     this.database.run('delete from daemons where holder = ?', processIdentity(this.processId))
   }
 
-  /** Returns the daemon on this machine that uses the given config file, or undefined if there is none. */
-  find(file: string): RunningDaemon | undefined {
-    return this.#running().find((daemon) => daemon.file === file)
+  /** Returns the daemon on this machine that uses this database, or undefined if there is none. */
+  find(): RunningDaemon | undefined {
+    return this.#running()[0]
   }
 
   #unlock(): void {
@@ -95,7 +92,6 @@ export class DaemonRecords {
     const rows = this.database.all('select * from daemons').filter((row) => isAlive(String(row['holder'])))
     return rows.map((row) => ({
       processId: Number.parseInt(String(row['holder']), 10),
-      file: String(row['file']),
       dashboard: parseJson<DashboardAddress>(row['dashboard']),
     }))
   }
@@ -106,26 +102,18 @@ export class DaemonRecords {
  * of the running daemon, which may be a loopback address. Returns undefined if neither is known.
  */
 export function dashboardBaseUrl(autopilot: {
-  readonly settings: {readonly file: string; readonly dashboardUrl?: string}
+  readonly settings: {readonly dashboardUrl?: string}
   readonly state: {readonly daemons: DaemonRecords}
 }): string | undefined {
   const {settings, state} = autopilot
-  return settings.dashboardUrl ?? state.daemons.find(settings.file)?.dashboard?.urls[0]
+  return settings.dashboardUrl ?? state.daemons.find()?.dashboard?.urls[0]
 }
 
-function alreadyRunning({dashboard, file, processId}: RunningDaemon, requestedFile: string): Result<never, Failure> {
+function alreadyRunning({dashboard, processId}: RunningDaemon): Result<never, Failure> {
   const url = dashboard?.urls[0]
   const identity = url === undefined ? `process ${processId}` : `process ${processId}, dashboard at ${url}`
-  const details = {processId, file, url}
-  if (file === requestedFile) {
-    return fail('conflict', `the autopilot daemon is already running (${identity})`, {
-      hint: 'Stop that daemon before you start another. To log in to its dashboard: homelab autopilot dashboard',
-      details,
-    })
-  }
-
-  return fail('conflict', `the daemon for ${file} already uses this state folder (${identity})`, {
-    hint: `Stop that daemon, or set a separate state_dir in ${shellWord(requestedFile)}`,
-    details,
+  return fail('conflict', `the autopilot daemon is already running (${identity})`, {
+    hint: 'Stop that daemon before you start another. To log in to its dashboard: homelab autopilot dashboard',
+    details: {processId, url},
   })
 }

@@ -8,7 +8,6 @@ import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
 
 export type {Row, SqliteModule}
 
-const FILE = 'autopilot.db'
 /**
  * How long an SQL statement waits for another process's transaction. A process that can fall back to an in-memory
  * database waits less.
@@ -28,7 +27,7 @@ interface Connection {
   readonly outage?: string
 }
 
-/** The SQLite database that holds the autopilot's state. All processes of a user share it. */
+/** The SQLite database that holds the state of one config file. All processes that use this config file share it. */
 export class Database {
   readonly #statements = new Map<string, Statement>()
   readonly #cache = new QueryCache()
@@ -42,13 +41,13 @@ export class Database {
   ) {}
 
   /**
-   * Opens the state database in a folder. Fails with `not-supported` if Node has no SQLite or a newer homelab wrote the
+   * Opens the state database in a file. Fails with `not-supported` if Node has no SQLite or a newer homelab wrote the
    * file. Other errors give `unexpected`.
    * @param onFallback if given, an empty temporary database takes over whenever the file becomes unusable, and this callback
    * gets the reason
    */
   static open(
-    folder: string,
+    file: string,
     module: SqliteModule | undefined,
     onFallback?: (problem: string) => void,
   ): Result<Database, Failure> {
@@ -60,7 +59,6 @@ export class Database {
       )
     }
 
-    const file = path.join(folder, FILE)
     const opened = openOnDisk(file, module, onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback)
     if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
     if (onFallback === undefined) return err(opened.error)

@@ -51,8 +51,6 @@ export interface SubjectChange {
  */
 export interface Subject {
   readonly key: string
-  /** Path of the config file that these alerts belong to. */
-  readonly file: string
   /** The name of the affected service or other item, as shown in alerts. */
   readonly name: string
   /** The history of the problem, oldest first. For example: went down, recovered, went down again. */
@@ -82,9 +80,9 @@ export class Messages {
   }
 
   /** Returns the problems that may still need a notification, such as a "resolved" message. */
-  unsettled(file: string): Subject[] {
-    const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
-    return this.database.all(sql, file).map((row) => subjectOf(row))
+  unsettled(): Subject[] {
+    const sql = 'select * from subjects where is_settled = 0 order by key'
+    return this.database.all(sql).map((row) => subjectOf(row))
   }
 
   /**
@@ -109,9 +107,9 @@ export class Messages {
    * Saves the alert history of one problem, such as an outage of the service `web`.
    * @param isSettled true if no notifications about it remain to be sent
    */
-  putSubject({file, key, name, turns}: Subject, isSettled = false): void {
+  putSubject({key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))
-    this.database.put('subjects', {key, file, name, turns: kept, is_settled: Number(isSettled)})
+    this.database.put('subjects', {key, name, turns: kept, is_settled: Number(isSettled)})
   }
 
   /**
@@ -273,8 +271,8 @@ export class Messages {
   }
 }
 
-function subjectOf({file, key, name, turns}: Row): Subject {
-  return {key: String(key), file: String(file), name: String(name), turns: parseList<SubjectChange>(turns)}
+function subjectOf({key, name, turns}: Row): Subject {
+  return {key: String(key), name: String(name), turns: parseList<SubjectChange>(turns)}
 }
 
 function notificationOf(row: Row): StoredNotification {

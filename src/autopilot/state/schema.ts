@@ -11,8 +11,7 @@ create table runs (
   id text primary key,
   kind text not null,
   started_at integer not null,
-  ended_at integer,
-  file text
+  ended_at integer
 ) strict;
 create index runs_by_kind on runs (kind, id);
 
@@ -41,13 +40,11 @@ create table locks (
 -- The running daemon.
 create table daemons (
   holder text primary key,
-  file text not null,
   dashboard text -- JSON: DashboardAddress
 ) strict;
 
 -- A backup at one destination.
 create table replicas (
-  file text not null,
   service text not null,
   destination text not null, -- empty for the primary destination
   address text not null,
@@ -55,34 +52,31 @@ create table replicas (
   id text not null,
   time integer not null,
   replica text not null, -- JSON: Replica
-  primary key (file, service, destination, address, medium, id)
+  primary key (service, destination, address, medium, id)
 ) strict;
 
 -- The latest attempt to list a service's backups at a destination.
 create table scans (
-  file text not null,
   service text not null,
   destination text not null,
   settings text not null, -- digest of the destination's settings
   scan text not null, -- JSON: Scan
-  primary key (file, service, destination)
+  primary key (service, destination)
 ) strict;
 
 -- Problems and notices, with the backups that they hold.
 create table findings (
-  file text not null,
   service text not null,
   id text not null,
   finding text not null, -- JSON: Finding
-  primary key (file, service, id)
+  primary key (service, id)
 ) strict;
 
 -- What a service's next backup is compared with.
 create table histories (
-  file text not null,
   service text not null,
   history text not null, -- JSON: History
-  primary key (file, service)
+  primary key (service)
 ) strict;
 
 -- The latest state of each monitored item. See Health.
@@ -123,7 +117,6 @@ create table hours (
 -- Something that alerts are sent about. See Subject.
 create table subjects (
   key text primary key,
-  file text not null,
   name text not null,
   turns text not null, -- JSON: SubjectChange[]
   is_settled integer not null
@@ -175,21 +168,18 @@ create table sightings (
 
 -- The guests that "guests: all" has added.
 create table guests (
-  file text not null,
   service text not null,
   guest text not null, -- JSON: KnownGuest
-  primary key (file, service)
+  primary key (service)
 ) strict;
 
 -- The cluster's templates.
 create table templates (
-  file text primary key,
-  vmids text not null -- JSON: number[]
+  vmid integer not null
 ) strict;
 
 -- Has a row while the config file is used with a simulated cluster.
 create table trials (
-  file text primary key,
   simulator text not null,
   since integer not null
 ) strict;

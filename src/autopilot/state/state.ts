@@ -52,8 +52,6 @@ export type RunKind = (typeof RUN_KINDS)[number]
 export interface Run {
   readonly id: string
   readonly kind: RunKind
-  /** Path of the config file. Absent in runs recorded by older versions. */
-  readonly file?: string
   readonly startedAt: number
   /** When the run ended. Absent if it is in progress or was interrupted. */
   readonly endedAt?: number
@@ -137,15 +135,9 @@ export class AutopilotState {
     return Object.values(row).join('-')
   }
 
-  addRun(run: string, kind: string, services: readonly string[], file: string | undefined = undefined): void {
+  addRun(run: string, kind: string, services: readonly string[]): void {
     this.transaction(() => {
-      this.database.run(
-        'insert into runs (id, kind, started_at, file) values (?, ?, ?, ?)',
-        run,
-        kind,
-        this.now(),
-        file ?? null,
-      )
+      this.database.run('insert into runs (id, kind, started_at) values (?, ?, ?)', run, kind, this.now())
       for (const service of services)
         this.database.run("insert into steps (run, service, state) values (?, ?, 'planned')", run, service)
     })
@@ -431,31 +423,30 @@ export class AutopilotState {
   }
 
   /** Returns the guests that were added automatically because the config file has `guests: all`. */
-  guests(file: string): KnownGuest[] {
+  guests(): KnownGuest[] {
     return this.database
-      .all('select guest from guests where file = ? order by rowid', file)
+      .all('select guest from guests order by rowid')
       .flatMap((row) => parseJson<KnownGuest>(row['guest']) ?? [])
   }
 
-  setGuests(file: string, guests: readonly KnownGuest[]): void {
+  setGuests(guests: readonly KnownGuest[]): void {
     this.transaction(() => {
-      this.database.run('delete from guests where file = ?', file)
+      this.database.run('delete from guests')
       for (const guest of guests)
-        this.database.run('insert into guests values (?, ?, ?)', file, guest.service, JSON.stringify(guest))
+        this.database.run('insert into guests values (?, ?)', guest.service, JSON.stringify(guest))
     })
   }
 
-  /**
-   * Returns the VMIDs of the cluster's templates, as of the last time that the guest list was refreshed for this config
-   * file.
-   */
-  templates(file: string): number[] {
-    const row = this.database.get('select vmids from templates where file = ?', file)
-    return parseList<number>(row?.['vmids'])
+  /** Returns the VMIDs of the cluster's templates, as of the last time that the guest list was refreshed. */
+  templates(): number[] {
+    return this.database.all('select vmid from templates order by rowid').map((row) => Number(row['vmid']))
   }
 
-  setTemplates(file: string, vmids: readonly number[]): void {
-    this.database.run('insert or replace into templates values (?, ?)', file, JSON.stringify(vmids))
+  setTemplates(vmids: readonly number[]): void {
+    this.transaction(() => {
+      this.database.run('delete from templates')
+      for (const vmid of vmids) this.database.run('insert into templates values (?)', vmid)
+    })
   }
 
   /** Tracks which daemon process is using this state database. */
@@ -516,7 +507,7 @@ function runOf(row: Row): Run {
     id: String(row['id']),
     kind: row['kind'] as RunKind,
     startedAt: Number(row['started_at']),
-    ...defined({endedAt: numberIn(row['ended_at']), file: (row['file'] ?? undefined) as string | undefined}),
+    ...defined({endedAt: numberIn(row['ended_at'])}),
     steps: Number(row['steps']),
     ok: Number(row['ok']),
     failed: Number(row['failed']),

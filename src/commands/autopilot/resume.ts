@@ -87,12 +87,11 @@ export default class AutopilotResume extends AutopilotCommand {
       return {}
     }
 
-    const found = await this.open('create')
-    const unfinished = runHistory(found.state, RECENT_RUNS).filter(({open}) => open > 0)
+    const autopilot = await this.open('create')
+    const unfinished = runHistory(autopilot.state, RECENT_RUNS).filter(({open}) => open > 0)
     // Resume a restore first, because a half-restored service blocks its own backups.
     const run = args.run ?? (unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0])?.run
     if (run === undefined) return this.present(resultsOf([], 0), {text: 'no unfinished run to resume'})
-    const autopilot = await this.openFor(run, found)
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length

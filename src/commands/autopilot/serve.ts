@@ -54,8 +54,8 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.stateFolder = folder
     this.daemonLog.logFile = autopilot.settings.logFile
     const {daemons} = autopilot.state
-    this.unwrap(await daemons.lock(folder, autopilot.settings.file))
-    this.unwrap(daemons.register(autopilot.settings.file))
+    this.unwrap(await daemons.lock(folder))
+    this.unwrap(daemons.register())
     this.onClose(() => daemons.unregister())
     const reader: Reader = {
       load: (guests) => this.load({...(guests && {guests}), onUnapproved() {}}),

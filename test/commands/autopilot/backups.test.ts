@@ -525,7 +525,7 @@ describe('autopilot', () => {
     expect(exitCode, stdout).to.equal(EXIT_CODES['not-supported'])
   })
 
-  it('resume uses the config file that the run was started with', async () => {
+  it('only the config file that started a run knows it', async () => {
     const [photos, other] = [path.join(home, 'photos.yaml'), path.join(home, 'other.yaml')]
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
     const services = [{name: 'photos', type: 'generic', backup_paths: [photos], pre: waits}]
@@ -537,11 +537,9 @@ describe('autopilot', () => {
     running.signal('SIGINT')
     const {run: id} = (await running).json()
     fs.writeFileSync(`${home}/go`, '')
-    const refused = await run('resume', id, '--file', other)
-    expect([refused.exitCode, refused.result.error.hint]).to.deep.equal([
-      ...[8, `To resume the run: homelab autopilot resume ${id} --file ${photos}`],
-    ])
-    const {exitCode, result} = await run('resume')
+    for (const flags of [[], ['--file', other]])
+      expect((await run('resume', id, ...flags)).exitCode).to.equal(EXIT_CODES['not-found'])
+    const {exitCode, result} = await run('resume', '--file', photos)
     expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
   })
 
@@ -557,7 +555,7 @@ describe('autopilot', () => {
       sizeBytes: 1,
       state: 'verified',
     }
-    const database = Database.open(path.join(home, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
+    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
     for (const [id, kind] of [
       ['20990101-000000-aaaa', 'restore'],
       ['20990102-000000-bbbb', 'backup'],
@@ -570,18 +568,6 @@ describe('autopilot', () => {
     const {exitCode, result} = await run('resume')
     expect([exitCode, result.run]).to.deep.equal([0, '20990101-000000-aaaa'])
     expect(fs.existsSync(`${home}/restored${file()}`)).to.equal(true)
-  })
-
-  it('resume requires an explicit project config file, because it may have changed since its approval', async () => {
-    const here = path.join(home, 'project/homelab-autopilot.yaml')
-    fs.mkdirSync(path.dirname(here))
-    for (const configFile of [file(), here])
-      fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'dc', type: 'vm'}]}))
-    const {run: id} = (await run('backup', 'run', '--file', here)).result
-    const {exitCode, result} = await run('resume', id)
-    expect([exitCode, result.error.hint]).to.deep.equal([
-      ...[8, `To resume the run: homelab autopilot resume ${id} --file ${here}`],
-    ])
   })
 
   it('does not fill a disk to test a restore', async () => {

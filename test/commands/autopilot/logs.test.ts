@@ -38,11 +38,14 @@ describe('autopilot logs', () => {
   })
 
   it('shows that a daemon was refused because another one is running', async () => {
-    const database = Database.open(path.join(home.path, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
-    new DaemonRecords(database, process.ppid).register('other.yaml')
+    const database = Database.open(
+      path.join(home.path, 'state/autopilot/autopilot.db'),
+      await loadSqlite(),
+    )._unsafeUnwrap()
+    new DaemonRecords(database, process.ppid).register()
     database.close()
     expect((await runCommand(['autopilot', 'serve'], {configDir: home.path})).exitCode).to.equal(6)
-    expect((await messages()).join()).to.contain('already uses this state folder')
+    expect((await messages()).join()).to.contain('is already running')
   })
 
   it('selects log entries by count, time and service, also from rotated files', async () => {

@@ -71,6 +71,7 @@ export class JobLab {
       send: (message) => this.send(name, message),
     })),
   }
+  sharesStateFolder = false
   autopilot!: Autopilot
 
   constructor(
@@ -92,8 +93,9 @@ export class JobLab {
     this.autopilot = new StubAutopilot({
       settings,
       timing: clock,
+      sharesStateFolder: this.sharesStateFolder,
       state: new AutopilotState(database, now, this.processId),
-      catalog: new Catalog(database, settings.file, now),
+      catalog: new Catalog(database, now),
       drivers: memoryDrivers(
         (name) => (name === PRIMARY ? this.primary : this.usb),
         (name) => this.source(name),

@@ -56,7 +56,7 @@ async function refresh(
   const autopilot = {settings: autopilotSettings(raw, [], READING), catalog, state, signal: READING.signal} as Autopilot
   const refreshed = await new AllGuests(autopilot).refresh(ok(pve))
   expect(refreshed.isOk()).to.equal(true)
-  const settings = autopilotSettings(raw, [], READING, state.guests(FILE))
+  const settings = autopilotSettings(raw, [], READING, state.guests())
   const receipt = {id: 'a', run: 'r', time: 0, sizeBytes: 1}
   for (const service of settings.services)
     if (!catalog.hasReplicas(service.name)) catalog.save(primaryTarget(settings, service), {receipt, observations: []})
@@ -72,7 +72,7 @@ function servicesOf(vmid: number, services: readonly ServiceSettings[], guests: 
 
 async function newRecords(): Promise<Records> {
   const database = await memoryDatabase()
-  return {state: new AutopilotState(database, () => 0, process.pid), catalog: new Catalog(database, FILE, () => 0)}
+  return {state: new AutopilotState(database, () => 0, process.pid), catalog: new Catalog(database, () => 0)}
 }
 
 describe('guests: all', () => {
@@ -129,7 +129,7 @@ describe('guests: all', () => {
         const serviceNames = services.map(({name}) => name)
         expect(serviceNames).to.deep.equal([...new Set(serviceNames)])
         for (const name of serviceNames) expect(name).to.match(/^[A-Za-z\d][\w.-]*$/)
-        const known = records.state.guests(FILE)
+        const known = records.state.guests()
         for (const {identity, isOffline, name, template, type, vmid} of guests) {
           if (template) continue
           const entries = known.filter((entry) => entry.vmid === vmid && entry.type === type)
@@ -179,7 +179,7 @@ describe('guests: all', () => {
       {...entry, service: 'scratch', isGone: true},
       {...entry, service: 'db', isGone: false},
     ]
-    records.state.setGuests(FILE, broken)
+    records.state.setGuests(broken)
     expect(await owners(records, [db, scratch])).to.have.members(['db 100', 'scratch 103'])
   })
 

@@ -79,7 +79,7 @@ describe('the verdict on a replica', () => {
   })
 
   it('storing observations in the catalog, which drops old ones, never changes the condition of a replica', async () => {
-    const catalog = new Catalog(await memoryDatabase(), '/autopilot.yaml', () => NOW)
+    const catalog = new Catalog(await memoryDatabase(), () => NOW)
     const target = primaryTarget(DEFAULTS, {name: 'photos', type: 'generic', backup: true, paths: [], exclude: []})
     const property = fc.property(observations, (seen) => {
       catalog.save(target, {receipt: RECEIPT, observations: []})

@@ -17,21 +17,19 @@ describe('the daemon record', () => {
   for (const [reason, stale] of Object.entries(staleHolders)) {
     it(`lets a daemon start after one that ${reason}`, async () => {
       const database = await memoryDatabase()
-      database.put('daemons', {holder: stale.join(' '), file: 'a.yaml'})
+      database.put('daemons', {holder: stale.join(' ')})
       const daemons = new DaemonRecords(database, process.pid)
-      expect(daemons.find('a.yaml')).to.equal(undefined)
-      expect(daemons.register('a.yaml').isOk()).to.equal(true)
-      expect(daemons.find('a.yaml')?.processId).to.equal(process.pid)
+      expect(daemons.find()).to.equal(undefined)
+      expect(daemons.register().isOk()).to.equal(true)
+      expect(daemons.find()?.processId).to.equal(process.pid)
     })
   }
 
-  it('refuses a daemon for another config file with the same state folder', async () => {
+  it('refuses a second daemon', async () => {
     const database = await memoryDatabase()
-    new DaemonRecords(database, process.ppid).register('a.yaml')
+    new DaemonRecords(database, process.ppid).register()
     const daemons = new DaemonRecords(database, process.pid)
-    const {hint, message} = daemons.register('b.yaml')._unsafeUnwrapErr()
-    expect(message).to.contain('a.yaml').and.contain(`process ${process.ppid}`)
-    expect(hint).to.contain('state_dir in b.yaml')
-    expect(daemons.find('b.yaml')).to.equal(undefined)
+    const {message} = daemons.register()._unsafeUnwrapErr()
+    expect(message).to.contain(`process ${process.ppid}`)
   })
 })

@@ -78,14 +78,13 @@ describe('the daemon', () => {
       signal?.addEventListener('abort', end)
     })
 
-  const runOf = (kind: RunKind, file: string) => ({
+  const runOf = (kind: RunKind) => ({
     plan(services: readonly ServiceSettings[]) {
-      const id = `${kind}-${Date.now()}-${path.parse(file).name}`
+      const id = `${kind}-${Date.now()}`
       state.addRun(
         id,
         kind,
         services.map(({name}) => name),
-        file,
       )
       return id
     },
@@ -130,10 +129,10 @@ describe('the daemon', () => {
         sendUnrecorded: async (alert: Alert) => (queue(alert), true),
       })
       .with(Monitor, {check: (...checked: Parameters<Monitor['check']>) => check(...checked)})
-      .with(BackupRuns, {...runOf('backup', all.file), leaveToJobs: async () => true})
-      .with(RestoreTests, runOf('restore-test', all.file))
-      .with(RollbackRuns, runOf('rollback', all.file))
-      .with(UpdateRuns, runOf('update', all.file))
+      .with(BackupRuns, {...runOf('backup'), leaveToJobs: async () => true})
+      .with(RestoreTests, runOf('restore-test'))
+      .with(RollbackRuns, runOf('rollback'))
+      .with(UpdateRuns, runOf('update'))
   }
 
   const runs = (): string[] => done.filter((text) => /^\w+ \d\dT/.test(text))
@@ -159,13 +158,6 @@ describe('the daemon', () => {
     } finally {
       fs.rmSync(folder, {recursive: true})
     }
-  })
-
-  it('the daemon ignores the runs of a daemon with another config file', async () => {
-    void daemon().run(stop.signal)
-    void daemon({file: 'attic.yaml'}).run(stop.signal)
-    await clock.tickAsync(4 * HOUR_MS)
-    expect(runs()).to.deep.equal(['backup 31T03:30', 'backup 31T03:30'])
   })
 
   it('the daemon applies changed settings at once, and finishes running jobs', async () => {
@@ -216,7 +208,7 @@ describe('the daemon', () => {
   })
 
   it('updates on time although earlier ones were missed', async () => {
-    state.setLastTime('update of lab.yaml', START - 72 * HOUR_MS)
+    state.setLastTime('update', START - 72 * HOUR_MS)
     await clock.tickAsync(5 * HOUR_MS)
     void daemon().run(stop.signal)
     await clock.tickAsync(1000)
@@ -237,8 +229,8 @@ describe('the daemon', () => {
   it('only backs up while the state database cannot be used, reports that once, and returns to it', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-daemon-'))
     const sqlite = await loadSqlite()
-    const database = Database.open(folder, sqlite, () => {})._unsafeUnwrap()
-    const other = Database.open(folder, sqlite)._unsafeUnwrap()
+    const database = Database.open(path.join(folder, 'autopilot.db'), sqlite, () => {})._unsafeUnwrap()
+    const other = Database.open(path.join(folder, 'autopilot.db'), sqlite)._unsafeUnwrap()
     state = new AutopilotState(database, () => Date.now(), process.pid)
     void daemon({cooldownMs: 60_000}).run(stop.signal)
     await clock.tickAsync(3.4 * HOUR_MS)
@@ -258,12 +250,13 @@ describe('the daemon', () => {
     fs.rmSync(folder, {recursive: true})
   })
 
-  it('the daemon resumes interrupted runs, but not rollbacks or old, finished or foreign runs', async () => {
+  it('the daemon resumes interrupted runs, but not rollbacks, recoveries, or old or finished runs', async () => {
     state.addRun('old', 'backup', ['db'])
     await clock.tickAsync(25 * HOUR_MS)
     state.addRun('new', 'backup', ['db'])
     state.addRun('back', 'rollback', ['db'])
-    state.addRun('other', 'backup', ['db'], '/etc/other.yaml')
+    state.addRun('recovery', 'recover', ['db'])
+    state.addRun('part', 'restore', ['db'])
     state.addRun('done', 'backup', ['db'])
     state.endRun('done')
     void daemon().run(stop.signal)
@@ -313,12 +306,8 @@ describe('the daemon', () => {
     ).to.equal('refused')
     await clock.tickAsync(1)
     expect(done).to.deep.equal([
-      ...['backup 31T00:00', 'backup backup-1769817600000-lab: 0 ok in 0s', 'update 31T00:00'],
-      ...[
-        'update update-1769817600001-lab: 0 ok in 0s',
-        'backup 31T00:00',
-        'backup backup-1769817600002-lab: 0 ok in 0s',
-      ],
+      ...['backup 31T00:00', 'backup backup-1769817600000: 0 ok in 0s', 'update 31T00:00'],
+      ...['update update-1769817600001: 0 ok in 0s', 'backup 31T00:00', 'backup backup-1769817600002: 0 ok in 0s'],
     ])
   })
 

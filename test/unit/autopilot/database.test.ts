@@ -27,7 +27,7 @@ describe('the fallback of the state database', () => {
     file = path.join(folder, 'autopilot.db')
     problems = []
     opened = []
-    const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
+    const database = Database.open(file, await loadSqlite())._unsafeUnwrap()
     stateOf(database).setRootId('/mnt', 'disk')
     database.close()
   })
@@ -40,7 +40,7 @@ describe('the fallback of the state database', () => {
 
   async function open(hasFallback = true): Promise<Database> {
     const onFallback = hasFallback ? (problem: string) => void problems.push(problem) : undefined
-    const database = Database.open(folder, await loadSqlite(), onFallback)._unsafeUnwrap()
+    const database = Database.open(file, await loadSqlite(), onFallback)._unsafeUnwrap()
     opened.push(database)
     return database
   }
@@ -90,7 +90,7 @@ describe('the fallback of the state database', () => {
     class Overtaken extends sqlite.DatabaseSync {
       override exec(sql: string): void {
         if (sql === 'begin immediate') {
-          const other = Database.open(folder, sqlite)._unsafeUnwrap()
+          const other = Database.open(file, sqlite)._unsafeUnwrap()
           recordRun(stateOf(other))
           other.close()
         }
@@ -98,7 +98,7 @@ describe('the fallback of the state database', () => {
         super.exec(sql)
       }
     }
-    const database = Database.open(folder, {DatabaseSync: Overtaken})._unsafeUnwrap()
+    const database = Database.open(file, {DatabaseSync: Overtaken})._unsafeUnwrap()
     opened.push(database)
     expect([database.outdated, stateOf(database).runs(1).length]).to.deep.equal([undefined, 1])
   })
@@ -111,7 +111,7 @@ describe('the fallback of the state database', () => {
     recordRun(state)
     state.reconnect()
     expect(state.outage).to.contain('newer version')
-    expect(Database.open(folder, await loadSqlite())._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(Database.open(file, await loadSqlite())._unsafeUnwrapErr().kind).to.equal('not-supported')
     expect([fs.readFileSync(file).equals(before), fs.readdirSync(folder)]).to.deep.equal([true, ['autopilot.db']])
   })
 
@@ -139,14 +139,14 @@ describe('the fallback of the state database', () => {
     other.lock('second', 'dns')._unsafeUnwrap()
     database.get('pragma query_only = on')
     recordRun(state)
-    state.daemons.register('lab')._unsafeUnwrap()
+    state.daemons.register()._unsafeUnwrap()
 
     other.transaction(() => state.reconnect())
     expect(state.isTemporary, 'while the file is locked').to.equal(true)
     state.reconnect()
     expect([state.isTemporary, state.runs(1)]).to.deep.equal([false, []])
     expect(Object.fromEntries(state.busy())).to.deep.equal({dns: 'second'})
-    expect(other.daemons.find('lab')?.processId).to.equal(process.pid)
+    expect(other.daemons.find()?.processId).to.equal(process.pid)
   })
 
   it('stops using a database that another connection keeps locked', async () => {
@@ -167,11 +167,11 @@ describe('the fallback of the state database', () => {
     state.addRun('run', 'restore', ['photos'])
     state.startStep('run', 'photos')._unsafeUnwrap()
     await tamper(`update steps set result = '{x', phases = '{x';
-      insert into updates values ('photos', '{x'); insert into guests values ('lab', 'db', '{x');
-      insert into templates values ('lab', '5'); insert into subjects values ('health db', 'lab', 'db', '{x', 0)`)
+      insert into updates values ('photos', '{x'); insert into guests values ('db', '{x');
+      insert into subjects values ('health db', 'db', '{x', 0)`)
     state.addPhase('run', 'photos', 'reading')
     expect(state.steps('run')[0]?.phases).to.have.length(1)
-    const lists = [state.updates().get('photos'), state.guests('lab'), state.templates('lab'), [...state.updating()]]
+    const lists = [state.updates().get('photos'), state.guests(), [...state.updating()]]
     expect([...lists, state.messages.open('health'), problems].flat()).to.deep.equal([])
   })
 

@@ -30,8 +30,8 @@ describe('disk writes of the daemon', () => {
 
   beforeEach(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-writes-'))
-    database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
-    other = Database.open(folder, await loadSqlite())._unsafeUnwrap()
+    database = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    other = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
     database.get('pragma synchronous = off')
     database.get('pragma wal_autocheckpoint = 0')
     health = new HealthRecords(database)
@@ -157,7 +157,7 @@ describe('disk writes of the daemon', () => {
 
   describe('for scans', () => {
     let lab: JobLab
-    const scanSeenByOthers = () => new Catalog(other, lab.settings.file, () => 0).scan(lab.target(NAMES[0]))
+    const scanSeenByOthers = () => new Catalog(other, () => 0).scan(lab.target(NAMES[0]))
 
     beforeEach(async () => {
       lab = new JobLab(database)
@@ -191,7 +191,7 @@ describe('disk writes of the daemon', () => {
       await catalog.batchScans(async () => {
         catalog.recordScan(target, listing)
         expect(catalog.scan(target)?.seenAt).to.equal(lab.clock.now())
-        new Catalog(other, lab.settings.file, () => 0).recordScan(target, {message: 'offline', isOffline: true})
+        new Catalog(other, () => 0).recordScan(target, {message: 'offline', isOffline: true})
         expect(catalog.scan(target)?.failure?.message).to.equal('offline')
       })
       expect(scanSeenByOthers()?.failure?.message).to.equal('offline')

@@ -22,8 +22,8 @@ export interface DashboardLogin extends LoginLink {
  * @param uid the user who must own the token file
  */
 export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): Result<DashboardLogin, Failure> {
-  const {installation, settings, state, timing} = autopilot
-  const daemon = state.daemons.find(settings.file)
+  const {installation, state, timing} = autopilot
+  const daemon = state.daemons.find()
   if (daemon === undefined) {
     return fail('not-found', 'cannot create a login link: the autopilot daemon is not running on this machine', {
       hint: 'To start the daemon: homelab autopilot install --start',

@@ -155,8 +155,8 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   private async knownGuests(): Promise<readonly KnownGuest[]> {
-    const {file, guests} = await this.settingsWithGuests()
-    return guests === undefined ? [] : (await this.open()).state.guests(file)
+    const {guests} = await this.settingsWithGuests()
+    return guests === undefined ? [] : (await this.open()).state.guests()
   }
 
   /** Reads the config file again, adds the new entry to its text, and validates the result. */

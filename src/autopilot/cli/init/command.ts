@@ -281,7 +281,7 @@ export abstract class InitCommand extends DiscoveryCommand {
       ? await askStartPlan(setup, {daemon, firstBackup})
       : {daemon, firstBackup: firstBackup === true}
     const proof = await runStartPlan(setup, plan)
-    const isRunning = autopilot.state.daemons.find(file) !== undefined || this.deploymentRecord() !== undefined
+    const isRunning = autopilot.state.daemons.find() !== undefined || this.deploymentRecord() !== undefined
     const steps = nextSteps(settings, {...plan, backupArgs, isRunning}, fileWords)
     const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
     const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment, fileWords)] : []

@@ -158,7 +158,7 @@ async function install(setup: Setup): Promise<Proof> {
     return notRunning(`To try again: homelab autopilot install --start${fileWords}`)
   command.progress.start('wait for the daemon')
   const {runtime, signal} = command
-  const address = await until(async () => autopilot.state.daemons.find(autopilot.settings.file)?.dashboard, {
+  const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {
     clock: runtime,
     deadline: runtime.now() + STARTUP_MS,
     pauseMs: 200,

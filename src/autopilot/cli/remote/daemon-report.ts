@@ -14,7 +14,7 @@ export async function reportDaemon(
   autopilot: Autopilot,
   {fileWords, isLocal, isTable}: {readonly fileWords: string; readonly isLocal: boolean; readonly isTable: boolean},
 ): Promise<'running' | 'stopped'> {
-  const processId = autopilot.state.daemons.find(autopilot.settings.file)?.processId
+  const processId = autopilot.state.daemons.find()?.processId
   const deployed = processId === undefined && !isLocal ? await unrecordedDeployment(autopilot) : undefined
   if (deployed !== undefined) await command.warning(deployed)
   else if (isTable) command.note(daemonText(processId, fileWords))

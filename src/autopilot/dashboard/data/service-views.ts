@@ -59,7 +59,7 @@ export function serviceViews<Row extends ServiceRow>(
 ): ServiceView<Row>[] {
   const {catalog, installation, settings, state} = autopilot
   const services = new Map(settings.services.map((service) => [service.name, service]))
-  const knownGuests = state.guests(settings.file)
+  const knownGuests = state.guests()
   const mutes = state.messages.mutes()
   return rows.flatMap((row) => {
     const service = services.get(row.name)

@@ -52,7 +52,7 @@ export async function auditIfDue(autopilot: Autopilot): Promise<void> {
     settings.except,
     settings.copies.map(({name}) => name),
   ])
-  const key = (field: 'at' | 'due' | 'inputs' | 'task') => `audit ${field} ${settings.file}`
+  const key = (field: 'at' | 'due' | 'inputs' | 'task') => `audit ${field}`
   const [auditedAt, lastEnd] = [state.lastTime(key('at')) ?? 0, state.lastTime(key('task')) ?? 0]
   const now = Math.floor(pve.serverClock.now())
 

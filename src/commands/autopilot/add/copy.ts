@@ -100,10 +100,10 @@ export default class AutopilotAddCopy extends AddCommand {
 
   /** Avoids `backup copy` where it would fail: a service has no backup yet, or the daemon is making the same copy. */
   private async nextStep(name: string, services: readonly ServiceSettings[]): Promise<Addition['next']> {
-    const {catalog, settings, state} = await this.open()
+    const {catalog, state} = await this.open()
     const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
     if (!hasBackups) return ['back up and copy now', 'backup run']
-    if (state.daemons.find(settings.file) === undefined) return ['copy your backups now', `backup copy --to ${name}`]
+    if (state.daemons.find() === undefined) return ['copy your backups now', `backup copy --to ${name}`]
     return ['see the copies that the daemon starts within a minute', 'logs']
   }
 }

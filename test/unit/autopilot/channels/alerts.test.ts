@@ -143,7 +143,7 @@ describe('alerts', () => {
   })
 
   it('links use the address of the daemon, or dashboard.url without its login and query', async () => {
-    lab.state.daemons.register(lab.settings.file)
+    lab.state.daemons.register()
     lab.state.daemons.setDashboard({urls: ['https://10.0.0.5:8417']})
     lab.outbox.queue(backupFailed('db@usb', 'the disk is full'))
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://10.0.0.5:8417/services/db'])
@@ -220,7 +220,7 @@ describe('alerts', () => {
     const names = ['db', 'git', 'nas']
     lab.configure({services: names.map((name) => ({...serviceNamed(name), restoreTest: {priority: 'normal'}}))})
     for (const name of names) Object.assign(lab.source(name), {sandbox: {}})
-    lab.state.addRun('test', 'restore-test', ['db', 'nas'], lab.settings.file)
+    lab.state.addRun('test', 'restore-test', ['db', 'nas'])
     for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
     lab.state.endStep('test', 'db', 'ok', {seconds: 1})
     lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})

@@ -315,9 +315,10 @@ describe('scanning a destination', () => {
   })
 
   describe('a moved config file', () => {
-    const moveTo = (file: string, exists: boolean): void => {
+    const moveTo = async (file: string): Promise<void> => {
+      lab.sharesStateFolder = true
       lab.configure({file})
-      lab.autopilot.catalog.claim(['db'], () => exists)
+      await lab.loseState()
     }
 
     it('a moved config file keeps its backups, findings and holds', async () => {
@@ -325,22 +326,11 @@ describe('scanning a destination', () => {
       lab.source().contents = {sizeBytes: MIB}
       await lab.nights(2)
       const findings = lab.findings()
-      await lab.alerts()
-      moveTo('/etc/moved.yaml', false)
+      await moveTo('/etc/moved.yaml')
       expect(await lab.scan()).to.include({state: 'ok'})
       const runs = await lab.nights(2)
       expect(lab.primary.runs('db')).to.deep.equal([held, ...runs])
       expect(lab.findings()).to.deep.equal(findings)
-      expect(await lab.alerts()).to.deep.equal([])
-    })
-
-    it('a config file that was moved and lost its state database takes over its backups', async () => {
-      await lab.nights(2)
-      await lab.loseState()
-      moveTo('/etc/moved.yaml', false)
-      expect(await lab.scan()).to.include({state: 'ok'})
-      const runs = await lab.nights(2)
-      expect(lab.primary.runs('db')).to.deep.equal(runs)
     })
 
     it('a second config file leaves the backups of the same guest alone, although they do not name their file', async () => {
@@ -351,7 +341,7 @@ describe('scanning a destination', () => {
         replica.receipt = {id, run, sizeBytes, time}
       }
 
-      moveTo('/etc/second.yaml', true)
+      await moveTo('/etc/second.yaml')
       const second = await lab.nights(3)
       expect(lab.primary.runs('db')).to.deep.equal([...first, ...second.slice(1)])
     })
@@ -360,7 +350,7 @@ describe('scanning a destination', () => {
       lab.configure({file: EXISTING_FILE})
       const first = await lab.nights(2)
       expect(lab.primary.replicas[0]?.receipt).to.include({configFile: EXISTING_FILE, computer: os.hostname()})
-      moveTo('/etc/second.yaml', true)
+      await moveTo('/etc/second.yaml')
       expect(await lab.scan()).to.include({backup: 'missing'})
       const second = await lab.nights(3)
       expect(lab.primary.runs('db')).to.deep.equal([...first, ...second.slice(1)])

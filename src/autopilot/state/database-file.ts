@@ -1,0 +1,26 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {AUTOPILOT_FILE} from '../../config/autopilot-files.js'
+import {configFolder, type AppEnvironment} from '../../config/locations.js'
+
+/** The state database of the config file in the config folder. */
+export const DEFAULT_DATABASE = 'autopilot.db'
+
+/**
+ * Returns the file name of a config file's state database: `DEFAULT_DATABASE`, or e.g. `autopilot-3f9c0a1b7d2e.db`.
+ * @param configFile an absolute path
+ */
+export function databaseName(environment: AppEnvironment, configFile: string): string {
+  if (configFile === path.join(configFolder(environment), AUTOPILOT_FILE)) return DEFAULT_DATABASE
+  return `autopilot-${createHash('sha256').update(configFile).digest('hex').slice(0, 12)}.db`
+}
+
+/** True if a state folder has the databases of several config files, or cannot be read. */
+export function hasSeveralDatabases(folder: string): boolean {
+  try {
+    return fs.readdirSync(folder).filter((name) => /^autopilot(?:-[\da-f]+)?\.db$/.test(name)).length > 1
+  } catch {
+    return true
+  }
+}

@@ -1,5 +1,9 @@
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** The last check-in, by service name. `at` is in ms since 1970. */
+const PUSH_REPORT = new StoredValue<{readonly at: number; readonly isGood: boolean}>('push-report')
 
 /** The last check-in of a user's script, which it made by requesting a service's push URL. */
 export interface Report {
@@ -13,10 +17,7 @@ export class PushReports {
 
   add(service: string, isGood: boolean): void {
     const {state, timing} = this.autopilot
-    state.transaction(() => {
-      state.setLastTime(`report ${service}`, timing.now())
-      state.setLastTime(`good report ${service}`, isGood ? timing.now() : 0)
-    })
+    PUSH_REPORT.set(state, service, {at: timing.now(), isGood})
   }
 
   /**
@@ -26,8 +27,7 @@ export class PushReports {
   last(service: string): Report {
     const {state, timing} = this.autopilot
     const now = timing.now()
-    const at = state.lastTime(`report ${service}`)
-    const isGood = state.lastTime(`good report ${service}`) !== 0
+    const {at, isGood = true} = PUSH_REPORT.get(state, service) ?? {}
     if (at === undefined || isInFuture(at, now)) this.add(service, isGood)
     return {agoMs: Math.max(0, now - (at ?? now)), isGood}
   }

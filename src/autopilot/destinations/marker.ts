@@ -9,6 +9,10 @@ import type {Async} from '../catalog/payload.js'
 import type {DestinationSettings} from '../settings/settings.js'
 import {isFolderResponsive, unmounted} from '../state/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** The marker IDs of the disks that a backup folder may be on, oldest first, by path. */
+const ADOPTED_DISKS = new StoredValue<readonly string[]>('adopted-disks')
 
 /**
  * The name of the marker file that holds a backup folder's unique ID. If this file is missing from a known folder, its
@@ -50,7 +54,7 @@ export function openMarkedFolder(
   return safeTry(async function* () {
     yield* await autopilot.part(FolderProbes).probe(root)
     const mayWrite = autopilot.installation.folderUse !== 'read'
-    const isFirstUse = autopilot.state.rootId(root) === undefined
+    const isFirstUse = firstDiskId(root, autopilot) === undefined
     let id = yield* readMarker(root)
     if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(wrongDiskFailure(root, destination))
     if (id === undefined) yield* requireMounted(root, destination)
@@ -91,7 +95,7 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})
   if (opened.isOk() && opened.value.medium !== undefined) return false
-  if (autopilot.state.rootId(root) === undefined) autopilot.state.setRootId(root, randomUUID())
+  if (firstDiskId(root, autopilot) === undefined) recordMarkerId(root, randomUUID(), autopilot)
   return true
 }
 
@@ -119,15 +123,17 @@ class FolderProbes {
  * rotates.
  */
 function recordMarkerId(root: string, id: string, {state}: Autopilot): void {
-  state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
+  const adopted = ADOPTED_DISKS.get(state, root) ?? []
+  if (!adopted.includes(id)) ADOPTED_DISKS.set(state, root, [...adopted, id])
 }
 
 function isAdopted(root: string, id: string | undefined, {state}: Autopilot): boolean {
-  return id !== undefined && (state.rootId(root) === id || state.rootId(adoptionKey(root, id)) === id)
+  return id !== undefined && ADOPTED_DISKS.get(state, root)?.includes(id) === true
 }
 
-function adoptionKey(root: string, id: string): string {
-  return `marker ${printable(id)} ${root}`
+/** Returns the marker ID of the first disk that was used for a backup folder, or undefined before its first use. */
+export function firstDiskId(root: string, {state}: Autopilot): string | undefined {
+  return ADOPTED_DISKS.get(state, root)?.[0]
 }
 
 /**

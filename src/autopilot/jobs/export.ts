@@ -19,6 +19,12 @@ import {maintainTarget, type Maintenance} from './maintenance.js'
 import {scanTarget} from './scan.js'
 import {scrubTarget} from './scrub.js'
 import {recordStored, storeReplica} from './store.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** The run that last stored a recovery bundle, by target name. */
+const BUNDLE_RUN = new StoredValue<string>('bundle-run')
+/** When a recovery bundle was last confirmed to be current (ms since 1970), or why it was not, by target name. */
+const BUNDLE_CHECK = new StoredValue<number | 'failed' | 'kept'>('bundle-check')
 
 /**
  * The interval between exports of the cluster's configuration. It is a little less than a day, so that a nightly job
@@ -154,11 +160,10 @@ export function ensureBundle(
     const kept = current()
     if (kept !== undefined) return ok({receipt: kept, isNew: false})
 
-    const storedKey = `bundle stored ${target.name}`
     if (!isForced && bundleTargets(settings).some(({name}) => name === target.name)) {
       const [ofOtherFile] = foreign.filter((backup) => backup.state === 'verified').sort((a, b) => b.time - a.time)
       const previous = newestIntact(autopilot, target) ?? ofOtherFile
-      yield* checkNoLostGuests(previous, content, state.rootId(storedKey) !== undefined)
+      yield* checkNoLostGuests(previous, content, BUNDLE_RUN.get(state, target.name) !== undefined)
     }
 
     const host = addressOf(target.service.host)
@@ -173,13 +178,13 @@ export function ensureBundle(
         .map((listed) => ({stored: listed})),
     )
     recordStored(autopilot, target, stored)
-    state.setRootId(storedKey, run)
+    BUNDLE_RUN.set(state, target.name, run)
     return ok({receipt: stored.receipt, isNew: true})
   })
-    .andTee(() => state.setRootId(checkKey(target), String(timing.now())))
+    .andTee(() => BUNDLE_CHECK.set(state, target.name, timing.now()))
     .orTee((failed) => {
       if (!isUnreachableFailure(failed) && !autopilot.signal.aborted)
-        state.setRootId(checkKey(target), isLostGuests(failed) ? KEPT : FAILED)
+        BUNDLE_CHECK.set(state, target.name, isLostGuests(failed) ? 'kept' : 'failed')
     })
 }
 
@@ -189,14 +194,6 @@ export function ensureBundle(
  */
 export function bundledTargets({components}: Receipt): string[] | undefined {
   return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
-}
-
-const FAILED = 'failed'
-const KEPT = 'kept'
-
-/** Returns the database key that stores when a destination's recovery bundle was last confirmed to be up to date. */
-function checkKey({name}: Target): string {
-  return `bundle checked ${name}`
 }
 
 /**
@@ -225,10 +222,10 @@ export function bundleNotes(autopilot: Autopilot): string[] {
     const where = destinationLabel(target)
     const newest = newestIntact(autopilot, target)
     const command = `homelab autopilot backup run ${target.service.name}`
-    const checked = state.rootId(checkKey(target))
-    if (checked === KEPT) return []
+    const checked = BUNDLE_CHECK.get(state, target.name)
+    if (checked === 'kept') return []
     if (newest === undefined) return `${where} has no recovery bundle (config backup); to store it: ${command}`
-    const validUntil = checked === FAILED ? newest.time : Math.max(newest.time, Number(checked) || 0) + GRACE_MS
+    const validUntil = checked === 'failed' ? newest.time : Math.max(newest.time, checked ?? 0) + GRACE_MS
     return backupTime > validUntil
       ? `the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
       : []
@@ -242,7 +239,7 @@ export function bundleNotes(autopilot: Autopilot): string[] {
  */
 export function keptBundleNotes({settings, state}: Autopilot): string[] {
   return bundleTargets(settings)
-    .filter((target) => state.rootId(checkKey(target)) === KEPT)
+    .filter((target) => BUNDLE_CHECK.get(state, target.name) === 'kept')
     .map(
       (target) =>
         `the recovery bundle (config backup) in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
@@ -267,7 +264,7 @@ export function exportNotes(autopilot: Autopilot): string[] {
   if (service === undefined || !settings.monitoring.cluster) return []
   const {ageSeconds = 0, isOverdue, newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
   const notes = catalog.openFindings(service.name).map(({message, nextStep}) => `${message}. ${nextStep}`)
-  const isKept = autopilot.state.rootId(checkKey(primaryTarget(settings, service))) === KEPT
+  const isKept = BUNDLE_CHECK.get(autopilot.state, primaryTarget(settings, service).name) === 'kept'
   if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS)
     notes.push(`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
 

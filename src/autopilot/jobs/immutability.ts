@@ -1,4 +1,4 @@
-import {errAsync, Result} from 'neverthrow'
+import {errAsync} from 'neverthrow'
 import {failure} from '../../domain/failure.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
@@ -7,6 +7,9 @@ import type {FindingDraft, Receipt} from '../catalog/records.js'
 import {assess, isUsable} from '../catalog/verdict.js'
 import {copyTargets, type Target} from '../settings/target.js'
 import {reportFindings} from './findings.js'
+import {StoredValue} from '../state/stored-value.js'
+
+const IMMUTABILITY_PROBES = new StoredValue<Probes>('immutability-probes')
 
 /**
  * The interval between immutability tests. It is a little less than a day, so that a nightly run that starts a minute
@@ -97,7 +100,7 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
       provenAt: kind === 'not-supported' ? undefined : before?.provenAt,
     }),
   )
-  state.setRootId(keyOf(autopilot, target), JSON.stringify({...found, triedAt: now}))
+  IMMUTABILITY_PROBES.set(state, keyOf(autopilot, target), {...found, triedAt: now})
 }
 
 function review(autopilot: Autopilot): void {
@@ -122,8 +125,7 @@ function review(autopilot: Autopilot): void {
 }
 
 function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
-  const text = autopilot.state.rootId(keyOf(autopilot, target)) ?? ''
-  return Result.fromThrowable(() => JSON.parse(text) as Probes)().unwrapOr(undefined)
+  return IMMUTABILITY_PROBES.get(autopilot.state, keyOf(autopilot, target))
 }
 
 /**
@@ -131,5 +133,5 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
  * because a destination can have two: a Proxmox storage and a restic repository.
  */
 function keyOf({catalog}: Autopilot, target: Target): string {
-  return `immutable ${JSON.stringify([target.destination.name, catalog.scan(target)?.address])}`
+  return JSON.stringify([target.destination.name, catalog.scan(target)?.address])
 }

@@ -16,6 +16,10 @@ import {formerAddressHint} from './backups.js'
 import {serverRepairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** When the next old backup should be read again, in ms since 1970, by target and disk. */
+const READ_BACK_DUE = new StoredValue<number>('read-back-due')
 
 /**
  * The minimum time between verifications of a backup. It is a little less than a day, so that a nightly run that starts
@@ -145,12 +149,12 @@ function rereadWithinBudget(
   const targetBytes = Math.max(1, bytesOf(target))
   // Track verification separately for each disk, because rotated disks are mounted at the same path.
   const {address, medium} = catalog.scan(target) ?? {}
-  const key = `read-back ${JSON.stringify([target.name, address, medium])}`
+  const key = JSON.stringify([target.name, address, medium])
 
   return safeTry(async function* () {
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
-    const recorded = state.lastTime(key) ?? now
+    const recorded = READ_BACK_DUE.get(state, key) ?? now
     // If the next verification is implausibly far in the future, run it now. This happens after the clock is corrected
     // or the `read_back` setting is raised.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
@@ -158,7 +162,7 @@ function rereadWithinBudget(
       if (dueAt > now) break
       yield* read(receipt)
       dueAt += Math.floor((cycleMs * receipt.sizeBytes) / targetBytes)
-      state.setLastTime(key, dueAt)
+      READ_BACK_DUE.set(state, key, dueAt)
     }
 
     return ok()

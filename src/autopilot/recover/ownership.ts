@@ -7,6 +7,10 @@ import type {AutopilotState} from '../state/state.js'
 import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** When a recovered guest was first started, in ms since 1970, by the run that restored it. */
+const FIRST_START = new StoredValue<number>('first-start')
 
 /**
  * For this long after a restore, assume that nobody has changed the restored data, so a retried recovery can safely
@@ -61,8 +65,8 @@ export function recoveredHost(
     const isHandedBack = restoreSteps(state, guest)
       .filter(({result}) => result?.['restoreRun'] === restoreRun)
       .some(({run}) => hasEndedWithoutRetry(state, run, service.name))
-    const firstStart = state.rootId(startKey(restoreRun))
-    const usableAt = firstStart === undefined ? state.step(restoreRun, guest)?.endedAt : Number(firstStart)
+    const firstStart = FIRST_START.get(state, restoreRun)
+    const usableAt = firstStart ?? state.step(restoreRun, guest)?.endedAt
     return {guest, isOwn: !isHandedBack && isStillUnused(attempt, usableAt)}
   }
 
@@ -82,13 +86,9 @@ export async function recordFirstStart(
   const restoreRun = earlierRestore(state, name)
   const starts = await pve.repository(TaskRepository).list(node, {vmid, type: type === 'lxc' ? 'vzstart' : 'qmstart'})
   if (restoreRun !== undefined && starts.isOk() && starts.value.length === 0)
-    state.setRootId(startKey(restoreRun), String(timing.now()))
+    FIRST_START.set(state, restoreRun, timing.now())
 }
 
 function hasEndedWithoutRetry(state: AutopilotState, run: string, service: string): boolean {
   return state.step(run, STEPS.install)?.outcome === 'ok' && state.step(run, restoreStep(service))?.outcome !== 'failed'
-}
-
-function startKey(restoreRun: string): string {
-  return `first start after ${restoreRun}`
 }

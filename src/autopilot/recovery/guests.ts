@@ -1,4 +1,4 @@
-import {ok, okAsync, Result, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -9,6 +9,10 @@ import {newestIntact} from '../jobs/backups.js'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
 import {isInCluster, primaryTarget} from '../settings/target.js'
 import type {BundledGuest} from './bundle.js'
+import {StoredValue} from '../state/stored-value.js'
+
+/** The last known description of a guest, by service name. */
+const BUNDLED_GUEST = new StoredValue<CachedGuest>('bundled-guest')
 
 const READS = 4
 
@@ -28,10 +32,7 @@ export function bundledGuests(autopilot: Autopilot): Async<BundledGuest[]> {
     const {guests} = yield* pve.repository(Inventory).current({})
 
     async function describe(service: ServiceSettings): Promise<BundledGuest | undefined> {
-      const key = `bundled guest ${service.name}`
-      const before = Result.fromThrowable(() => JSON.parse(state.rootId(key) ?? '') as CachedGuest)().unwrapOr(
-        undefined,
-      )
+      const before = BUNDLED_GUEST.get(state, service.name)
       const guest = resolveGuest(guests, ...guestSelector(service)).unwrapOr(undefined)
       let known = before
       if (guest !== undefined) {
@@ -50,7 +51,7 @@ export function bundledGuests(autopilot: Autopilot): Async<BundledGuest[]> {
           known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
       }
 
-      if (JSON.stringify(known) !== JSON.stringify(before)) state.setRootId(key, JSON.stringify(known))
+      BUNDLED_GUEST.set(state, service.name, known)
       const {volume: _, ...described} = known
       return described
     }

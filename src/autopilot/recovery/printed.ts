@@ -4,10 +4,11 @@ import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {Autopilot} from '../autopilot.js'
 import {destinationsOf, isEncrypted} from '../settings/target.js'
 import {accessTo, smallText} from './access.js'
-import {parseJson} from '../state/database.js'
+import {StoredValue} from '../state/stored-value.js'
 
-/** The database key for the list of printed recovery kits. */
-const PRINTED = 'recovery kit'
+const PRINTED_KITS = new StoredValue<readonly PrintedKit[]>('printed-kits')
+/** The fingerprint of the encryption key that a recovery kit gives access to, by storage. */
+const PRINTED_KEY = new StoredValue<string>('printed-key')
 
 /** The record of a printed recovery kit. It contains no secrets. */
 export interface PrintedKit {
@@ -32,9 +33,7 @@ export interface PrintedKit {
 
 /** Returns the records of the printed recovery kits, or undefined if none was ever printed. */
 export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefined {
-  const text = state.rootId(PRINTED)
-  if (text === undefined) return undefined
-  return parseJson<PrintedKit[]>(text) ?? []
+  return PRINTED_KITS.get(state, '')
 }
 
 /**
@@ -47,8 +46,8 @@ export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonl
   const others = (printedKits(autopilot) ?? []).filter(
     ({destination, isChosen}) => destination !== kit.destination && (isChosen ?? kit.isChosen) === true,
   )
-  state.setRootId(PRINTED, JSON.stringify([...others, kit]))
-  for (const [storage, fingerprint] of Object.entries(keys)) state.setRootId(`${PRINTED} ${storage}`, fingerprint)
+  PRINTED_KITS.set(state, '', [...others, kit])
+  for (const [storage, fingerprint] of Object.entries(keys)) PRINTED_KEY.set(state, storage, fingerprint)
 }
 
 /**
@@ -61,7 +60,7 @@ export function sectionDigest(section: unknown): string {
   const text = JSON.stringify(section ?? '', (_key, value: unknown) =>
     typeof value === 'string' ? value.replaceAll(/^token *=.*$/gm, '') : value,
   )
-  return scryptSync(text, PRINTED, 32).toString('hex')
+  return scryptSync(text, 'recovery kit', 32).toString('hex')
 }
 
 /**
@@ -107,6 +106,6 @@ export async function currentKits(autopilot: Autopilot): Promise<PrintedKit[]> {
  */
 export function unprintedKeys({state}: Autopilot, storages: readonly StorageDefinition[]): string[] {
   return storages.flatMap(({options: {'encryption-key': key}, storage}) =>
-    key === undefined || state.rootId(`${PRINTED} ${storage}`) === String(key) ? [] : storage,
+    key === undefined || PRINTED_KEY.get(state, storage) === String(key) ? [] : storage,
   )
 }

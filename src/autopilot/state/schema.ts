@@ -184,15 +184,17 @@ create table trials (
   since integer not null
 ) strict;
 
--- When each scheduled job last ran, and other numbers.
+-- When each scheduled job last ran.
 create table schedules (
   name text primary key,
   last integer not null
 ) strict;
 
--- The IDs of backup folders, and other texts.
-create table roots (
-  path text primary key,
-  id text not null
+-- Small values that need no table of their own. See StoredValue.
+create table stored_values (
+  name text not null,
+  key text not null,
+  value text not null, -- JSON
+  primary key (name, key)
 ) strict;
 `

@@ -9,6 +9,7 @@ import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
 import {processIdentity, isAlive} from '../../config/process/identity.js'
 import {Messages} from './messages.js'
+import type {ValueStore} from './stored-value.js'
 
 /** The part of a job run that handles one service or node, with its progress. */
 export interface Step {
@@ -79,7 +80,7 @@ export interface BackupAttempt {
  * The autopilot's persistent state. Each job step is recorded before it starts. Its result is saved in the same
  * transaction as its notifications.
  */
-export class AutopilotState {
+export class AutopilotState implements ValueStore {
   readonly messages: Messages
 
   constructor(
@@ -463,16 +464,14 @@ export class AutopilotState {
     this.database.put('schedules', {name: job, last: time})
   }
 
-  /**
-   * Returns the ID of the backup folder that was last seen at this path. A different ID means that the folder was
-   * replaced.
-   */
-  rootId(path: string): string | undefined {
-    return this.database.get('select id from roots where path = ?', path)?.['id'] as string | undefined
+  readValue(name: string, key: string): unknown {
+    const row = this.database.get('select value from stored_values where name = ? and key = ?', name, key)
+    return parseJson(row?.['value'])
   }
 
-  setRootId(path: string, id: string): void {
-    this.database.put('roots', {path, id})
+  writeValue(name: string, key: string, value: unknown): void {
+    if (value === undefined) this.database.run('delete from stored_values where name = ? and key = ?', name, key)
+    else this.database.put('stored_values', {name, key, value: JSON.stringify(value)})
   }
 
   /** Fails with `locked` if a run is working on a service now. */

@@ -28,7 +28,7 @@ interface OpenOptions {
 export class ArchiveLab {
   readonly home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-archives-'))
   readonly clock = new FakeClock()
-  readonly roots = new Map<string, string>()
+  readonly values = new Map<string, unknown>()
   readonly ownRuns = new Set<string>()
   env: Record<string, string | undefined> = process.env
   readonly #tars = new Map<number, Buffer>()
@@ -46,8 +46,8 @@ export class ArchiveLab {
       signal: new AbortController().signal,
       timing: this.clock,
       state: {
-        rootId: (key: string) => this.roots.get(key),
-        setRootId: (key: string, id: string) => this.roots.set(key, id),
+        readValue: (name: string, key: string) => this.values.get(`${name} ${key}`),
+        writeValue: (name: string, key: string, value: unknown) => this.values.set(`${name} ${key}`, value),
         runs: (_limit: number, run: string) => (this.ownRuns.has(run) ? [{id: run}] : []),
       },
     } as unknown as Installation)

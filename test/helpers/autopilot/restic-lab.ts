@@ -43,8 +43,7 @@ export class ResticLab {
   prune = true
   readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
   readonly #startedAt = Date.now()
-  readonly #ids = new Map<string, string>()
-  readonly #times = new Map<string, number>()
+  readonly #values = new Map<string, unknown>()
   #runs = 0
 
   constructor(program = resticOnPath()) {
@@ -84,10 +83,8 @@ export class ResticLab {
   /** Opens a repository with a new `Autopilot` instance, as a new run does. */
   async open(repository: string, settings: object = {}): Promise<Destination> {
     const state = {
-      rootId: (key: string) => this.#ids.get(key),
-      setRootId: (key: string, id: string) => this.#ids.set(key, id),
-      lastTime: (key: string) => this.#times.get(key),
-      setLastTime: (key: string, time: number) => this.#times.set(key, time),
+      readValue: (name: string, key: string) => this.#values.get(`${name} ${key}`),
+      writeValue: (name: string, key: string, value: unknown) => this.#values.set(`${name} ${key}`, value),
       runs: () => [],
     }
     const installation = {

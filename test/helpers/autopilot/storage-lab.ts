@@ -36,7 +36,7 @@ export class StorageLab {
   services: ServiceSettings[] = []
   /** The file that vzdump writes for new backups. Without it, backups have no file. */
   contents: Buffer | undefined
-  readonly #values = new Map<string, string>()
+  readonly #values = new Map<string, unknown>()
   #runCount = 0
 
   constructor(readonly cluster: TestCluster) {
@@ -51,8 +51,8 @@ export class StorageLab {
       programs: new Programs({PATH: `${this.folder}:${this.ssh.env.PATH}`}),
       state: {
         runs: (_limit: number, id: string) => (this.runs.has(id) ? [{id}] : []),
-        rootId: (key: string) => this.#values.get(key),
-        setRootId: (key: string, value: string) => this.#values.set(key, value),
+        readValue: (name: string, key: string) => this.#values.get(`${name} ${key}`),
+        writeValue: (name: string, key: string, value: unknown) => this.#values.set(`${name} ${key}`, value),
       },
       drivers: class {
         destination = (target: Target) => proxmoxStorage.open(target, autopilot)

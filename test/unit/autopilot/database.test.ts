@@ -5,12 +5,28 @@ import path from 'node:path'
 import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {Database} from '../../../src/autopilot/state/database.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import {StoredValue} from '../../../src/autopilot/state/stored-value.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
+const DISK = new StoredValue<string>('disk')
+
 describe('the state database', () => {
+  it('keeps stored values apart by name and key', async () => {
+    const state = new AutopilotState(await memoryDatabase(), Date.now, process.pid)
+    const size = new StoredValue<number>('size')
+    for (const folder of ['/mnt', '/usb']) DISK.set(state, folder, 'a')
+    size.set(state, '/mnt', 0)
+    DISK.delete(state, '/mnt')
+    expect([DISK.get(state, '/mnt'), DISK.get(state, '/usb'), size.get(state, '/mnt')]).to.deep.equal([
+      undefined,
+      'a',
+      0,
+    ])
+  })
+
   it('says why a transaction failed that SQLite has rolled back itself, as on a full disk', async () => {
     const database = await memoryDatabase()
-    const add = (): number => database.run("insert or rollback into roots values ('/mnt', 'a')")
+    const add = (): number => database.run("insert or rollback into schedules values ('backup', 1)")
     expect(() => database.transaction(() => [add(), add()])).to.throw('UNIQUE constraint failed')
     expect(database.transaction(add)).to.equal(1)
   })
@@ -28,7 +44,7 @@ describe('the fallback of the state database', () => {
     problems = []
     opened = []
     const database = Database.open(file, await loadSqlite())._unsafeUnwrap()
-    stateOf(database).setRootId('/mnt', 'disk')
+    DISK.set(stateOf(database), '/mnt', 'disk')
     database.close()
   })
   afterEach(() => {
@@ -59,7 +75,7 @@ describe('the fallback of the state database', () => {
   }
 
   for (const [fault, sql] of Object.entries({
-    'a newer version': 'alter table roots add column future text; pragma user_version = 999',
+    'a newer version': 'alter table runs add column future text; pragma user_version = 999',
     'a missing table': 'drop table steps',
     'a missing column': 'alter table runs drop column started_at',
     'a write that is refused': "create trigger refuse before insert on steps begin select raise(abort, 'no'); end",
@@ -68,7 +84,7 @@ describe('the fallback of the state database', () => {
       await tamper(sql)
       const state = stateOf(await open())
       recordRun(state)
-      expect([state.isTemporary, state.rootId('/mnt'), problems.length]).to.deep.equal([true, undefined, 1])
+      expect([state.isTemporary, DISK.get(state, '/mnt'), problems.length]).to.deep.equal([true, undefined, 1])
     })
   }
 

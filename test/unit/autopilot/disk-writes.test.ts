@@ -138,17 +138,17 @@ describe('disk writes of the daemon', () => {
     let reads = 0
     const parse = (row: Row) => {
       reads++
-      return row['id']
+      return row['found']
     }
-    const read = () => database.cached(['roots'], parse, 'select id from roots')
-    database.put('roots', {path: '/mnt', id: 'first'})
+    const read = () => database.cached(['updates'], parse, 'select found from updates')
+    database.put('updates', {service: 'db', found: 'first'})
     read()
     record(result('db', START))
     expect([read(), reads]).to.deep.equal([['first'], 1])
-    other.put('roots', {path: '/mnt', id: 'second'})
+    other.put('updates', {service: 'db', found: 'second'})
     expect(read()).to.deep.equal(['second'])
     const undone = (): void => {
-      database.put('roots', {path: '/mnt', id: 'third'})
+      database.put('updates', {service: 'db', found: 'third'})
       throw new Error(`undo ${read().join()}`)
     }
     expect(() => database.transaction(undone)).to.throw('undo third')

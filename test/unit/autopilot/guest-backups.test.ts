@@ -74,7 +74,11 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
   })
   const autopilot = new StubAutopilot({
     connect: async () => ok(pve),
-    state: {runs: (_limit: number, id: string) => (id === RUN ? [{id}] : []), rootId: () => undefined, setRootId() {}},
+    state: {
+      runs: (_limit: number, id: string) => (id === RUN ? [{id}] : []),
+      readValue: () => undefined,
+      writeValue() {},
+    },
   })
   const target = copy === undefined ? primaryTarget(DEFAULTS, db) : {name: 'db@copy', service: db, destination: copy}
   const destination = (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()

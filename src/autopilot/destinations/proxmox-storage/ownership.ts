@@ -6,8 +6,11 @@ import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import type {Receipt} from '../../catalog/records.js'
 import {guestSelector} from '../../settings/settings.js'
-import {parseJson} from '../../state/database.js'
 import type {GuestVolume, StorageContext} from './volumes.js'
+import {StoredValue} from '../../state/stored-value.js'
+
+/** The identifying settings in each backup volume, by target name. */
+const SAVED_CONFIGS = new StoredValue<Record<string, Config>>('saved-configs')
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -73,7 +76,6 @@ export async function ownershipOf(
 
 /** Reads the identifying settings in backups, and caches them in the state database while the backups exist. */
 class SavedConfigs {
-  readonly #key: string
   readonly #configs = new Map<string, Config>()
   #remainingReads = MAX_CONFIG_READS
 
@@ -81,8 +83,7 @@ class SavedConfigs {
     private readonly context: StorageContext,
     volumes: readonly GuestVolume[],
   ) {
-    this.#key = `saved configurations ${context.name}`
-    const stored = parseJson<Record<string, Config>>(context.autopilot.state.rootId(this.#key) ?? '{}')
+    const stored = SAVED_CONFIGS.get(context.autopilot.state, context.name)
     for (const {volume} of volumes) if (stored?.[volume] !== undefined) this.#configs.set(volume, stored[volume])
   }
 
@@ -110,6 +111,6 @@ class SavedConfigs {
 
   save(): void {
     if (this.#remainingReads === MAX_CONFIG_READS) return
-    this.context.autopilot.state.setRootId(this.#key, JSON.stringify(Object.fromEntries(this.#configs)))
+    SAVED_CONFIGS.set(this.context.autopilot.state, this.context.name, Object.fromEntries(this.#configs))
   }
 }

@@ -28,6 +28,10 @@ import {
   type GuestVolume,
   type StorageContext,
 } from './volumes.js'
+import {StoredValue} from '../../state/stored-value.js'
+
+/** The run whose backup `BackupRunService` may have protected temporarily, by target name. */
+const PROTECTED_RUN = new StoredValue<string>('protected-run')
 
 /**
  * Maximum number of vzdump attempts for one backup. An attempt can produce nothing if another job is backing up the
@@ -125,16 +129,11 @@ function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: GuestVolu
         })
       }
 
-      if (!(await reads.mayKeepAll(storage))) autopilot.state.setRootId(protectedRunKey(context), run)
+      if (!(await reads.mayKeepAll(storage))) PROTECTED_RUN.set(autopilot.state, context.name, run)
       const made = yield* await pve.service(BackupRunService).run(guest, request, waitOptions)
       warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? [])] : []
     }
   })
-}
-
-/** The state key of the run whose backup `BackupRunService` may have protected temporarily. */
-function protectedRunKey({name}: StorageContext): string {
-  return `temporarily protected ${name}`
 }
 
 /**
@@ -143,11 +142,11 @@ function protectedRunKey({name}: StorageContext): string {
  */
 async function endTemporaryProtection(context: StorageContext, volumes: readonly GuestVolume[]): Promise<void> {
   const {autopilot, pve} = context
-  const run = autopilot.state.rootId(protectedRunKey(context))
-  if (run === undefined || run === '') return
+  const run = PROTECTED_RUN.get(autopilot.state, context.name)
+  if (run === undefined) return
   const volume = volumes.find((marked) => marked.run === run && marked.protected)
   const ended = volume === undefined ? ok() : await pve.service(BackupChangeService).protect(volume, false)
-  if (ended.isOk()) autopilot.state.setRootId(protectedRunKey(context), '')
+  if (ended.isOk()) PROTECTED_RUN.delete(autopilot.state, context.name)
 }
 
 function requestOf({destination, service}: StorageContext, {run, storage}: Dump): BackupRequest {

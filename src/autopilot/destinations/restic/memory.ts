@@ -1,24 +1,37 @@
 import {createHash} from 'node:crypto'
-import * as z from 'zod/mini'
-import type {AutopilotState} from '../../state/state.js'
-import {parseJson} from './messages.js'
-import {rotationSchema, type Rotation} from './read-back/slices.js'
+import type {Rotation} from './read-back/slices.js'
+import {StoredValue, type ValueStore} from '../../state/stored-value.js'
+
+// Each is stored by repository, and described at its accessor in `CheckHistory`.
+const DAMAGE = new StoredValue<'located' | 'no' | 'yes'>('restic-damage')
+const DAMAGE_CAUSE = new StoredValue<string>('restic-damage-cause')
+const DAMAGE_COUNT = new StoredValue<number>('restic-damage-count')
+const DAMAGED_PACKS = new StoredValue<readonly DamagedPack[]>('restic-damaged-packs')
+const DAMAGED_SNAPSHOTS = new StoredValue<readonly string[]>('restic-damaged-snapshots')
+const PACKS = new StoredValue<readonly string[]>('restic-packs')
+const ROTATION = new StoredValue<Rotation>('restic-rotation')
+const CHECK_DAY = new StoredValue<number>('restic-check-day')
+const LAST_SCAN = new StoredValue<LocalScan>('restic-last-scan')
 
 /**
  * How many hex digits of each restic pack ID are stored in the state database. This is enough to tell packs apart, and
  * takes about 200 kB for a 1 TB repository.
  */
 const PACK_DIGITS = 12
-const idsSchema = z.array(z.string())
-const damagedPacksSchema = z.array(z.object({id: z.string(), isForged: z.optional(z.literal(true))}))
 
 /**
  * A damaged pack file in a remote restic repository. It counts as forged if its checksum is correct but its data does
  * not match the repository's index.
  */
-export type DamagedPack = z.infer<typeof damagedPacksSchema>[number]
+export interface DamagedPack {
+  readonly id: string
+  readonly isForged?: true | undefined
+}
 
-type Store = Pick<AutopilotState, 'lastTime' | 'rootId' | 'setLastTime' | 'setRootId'>
+interface LocalScan {
+  readonly readUntil: number
+  readonly fileCount: number
+}
 
 /**
  * Returns the key for a repository's records in the state database. The address is hashed, because it may contain a
@@ -31,7 +44,7 @@ export function stateKey(address: string): string {
 /** The stored results of earlier integrity checks of a restic repository. */
 export class CheckHistory {
   constructor(
-    private readonly state: Store,
+    private readonly state: ValueStore,
     private readonly key: string,
   ) {}
 
@@ -41,17 +54,16 @@ export class CheckHistory {
    * - `located`: the affected snapshots have been identified. A file in the repository's folder lists them.
    */
   get damage(): 'located' | 'no' | 'yes' {
-    const value = this.state.rootId(`${this.key} damaged`)
-    return value === 'yes' || value === 'located' ? value : 'no'
+    return DAMAGE.get(this.state, this.key) ?? 'no'
   }
 
   set damage(value: 'located' | 'no' | 'yes') {
-    if (value !== this.damage) this.state.setRootId(`${this.key} damaged`, value)
+    if (value !== this.damage) DAMAGE.set(this.state, this.key, value)
   }
 
   /** The error message that revealed the damage to the restic repository. */
   get cause(): string {
-    return this.state.rootId(`${this.key} cause`) ?? 'a repository check found errors'
+    return DAMAGE_CAUSE.get(this.state, this.key) ?? 'a repository check found errors'
   }
 
   /**
@@ -59,15 +71,15 @@ export class CheckHistory {
    * damaged in the meantime, even if it has since been repaired.
    */
   get damageCount(): number {
-    return this.#read('damage count', z.int()) ?? 0
+    return DAMAGE_COUNT.get(this.state, this.key) ?? 0
   }
 
   /** Records that the repository is damaged at an unknown location, so that the next check reads all of its data. */
   recordDamage(cause: string): void {
-    this.#write('damage count', this.damageCount + 1)
-    this.#write('damaged packs', null)
+    DAMAGE_COUNT.set(this.state, this.key, this.damageCount + 1)
+    DAMAGED_PACKS.delete(this.state, this.key)
     this.damage = 'yes'
-    this.state.setRootId(`${this.key} cause`, cause)
+    DAMAGE_CAUSE.set(this.state, this.key, cause)
   }
 
   /**
@@ -85,29 +97,29 @@ export class CheckHistory {
    * files are not known yet.
    */
   get damagedPacks(): readonly DamagedPack[] | undefined {
-    return this.damage === 'no' ? [] : this.#read('damaged packs', damagedPacksSchema)
+    return this.damage === 'no' ? [] : DAMAGED_PACKS.get(this.state, this.key)
   }
 
   set damagedPacks(packs: readonly DamagedPack[]) {
-    this.#write('damaged packs', packs)
+    DAMAGED_PACKS.set(this.state, this.key, packs)
   }
 
   /** Returns the IDs of the snapshots in a remote repository that have lost data. */
   damagedSnapshots(): Set<string> {
-    return new Set(this.#read('damaged snapshots', idsSchema))
+    return new Set(DAMAGED_SNAPSHOTS.get(this.state, this.key))
   }
 
   setDamagedSnapshots(ids: Iterable<string>): void {
-    this.#write('damaged snapshots', [...new Set(ids)])
+    DAMAGED_SNAPSHOTS.set(this.state, this.key, [...new Set(ids)])
   }
 
   /** True once the packs of a remote repository have been listed at least once. */
   get knowsPacks(): boolean {
-    return this.#read('packs', idsSchema) !== undefined
+    return PACKS.get(this.state, this.key) !== undefined
   }
 
   get readPackCount(): number {
-    return this.#read('packs', idsSchema)?.length ?? 0
+    return PACKS.get(this.state, this.key)?.length ?? 0
   }
 
   /**
@@ -115,60 +127,47 @@ export class CheckHistory {
    * autopilot first saw the repository are skipped, because the daily checks verify those gradually.
    */
   unreadPacks(ids: readonly string[]): string[] {
-    const read = this.#read('packs', idsSchema)
+    const read = PACKS.get(this.state, this.key)
     const known = new Set(read)
     return read === undefined ? [] : ids.filter((id) => !known.has(id.slice(0, PACK_DIGITS)))
   }
 
   setReadPacks(ids: readonly string[]): void {
-    this.#write('packs', ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
+    PACKS.set(this.state, this.key, ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
   }
 
   /** Clears the recorded check results. Called when a different repository now exists at the same address. */
   reset(): void {
     this.damage = 'no'
-    for (const name of ['damaged snapshots', 'packs', 'rotation']) this.#write(name, null)
+    for (const value of [DAMAGED_SNAPSHOTS, PACKS, ROTATION]) value.delete(this.state, this.key)
   }
 
   get rotation(): Rotation | undefined {
-    return this.#read('rotation', rotationSchema)
+    return ROTATION.get(this.state, this.key)
   }
 
   set rotation(rotation: Rotation) {
-    this.#write('rotation', rotation)
+    ROTATION.set(this.state, this.key, rotation)
   }
 
   /** The day on which the daily repository check last finished, in days since 1970. */
   get checkDay(): number | undefined {
-    return this.state.lastTime(`${this.key} day`)
+    return CHECK_DAY.get(this.state, this.key)
   }
 
   set checkDay(day: number) {
-    this.state.setLastTime(`${this.key} day`, day)
+    CHECK_DAY.set(this.state, this.key, day)
   }
 
   /**
    * The state of a local repository at its last verification: the newest ctime of its files, and the number of pack and
    * index files.
    */
-  get lastScan(): {readonly readUntil: number; readonly fileCount: number} {
-    return {
-      readUntil: this.state.lastTime(`${this.key} read`) ?? Infinity,
-      fileCount: this.state.lastTime(`${this.key} files`) ?? 0,
-    }
+  get lastScan(): LocalScan {
+    return LAST_SCAN.get(this.state, this.key) ?? {readUntil: Infinity, fileCount: 0}
   }
 
-  set lastScan({fileCount, readUntil}: {readonly readUntil: number; readonly fileCount: number}) {
-    this.state.setLastTime(`${this.key} read`, readUntil)
-    this.state.setLastTime(`${this.key} files`, fileCount)
-  }
-
-  #read<T>(name: string, schema: z.ZodMiniType<T>): T | undefined {
-    return parseJson(this.state.rootId(`${this.key} ${name}`) ?? '', schema)
-  }
-
-  #write(name: string, value: unknown): void {
-    const text = JSON.stringify(value)
-    if (text !== this.state.rootId(`${this.key} ${name}`)) this.state.setRootId(`${this.key} ${name}`, text)
+  set lastScan({fileCount, readUntil}: LocalScan) {
+    LAST_SCAN.set(this.state, this.key, {fileCount, readUntil})
   }
 }

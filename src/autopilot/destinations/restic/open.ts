@@ -3,7 +3,7 @@ import {err, ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import type {DestinationSettings} from '../../settings/settings.js'
-import {adoptFolder, openMarkedFolder} from '../marker.js'
+import {adoptFolder, firstDiskId, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
 import {Integrity} from './integrity.js'
 import {repositoryLogin, withDefaults} from './login.js'
@@ -11,6 +11,10 @@ import {CheckHistory, stateKey} from './memory.js'
 import {Queue} from './queue.js'
 import {CheckCache} from './read-back/cache.js'
 import {Repository, type RepositoryLocation} from './repository.js'
+import {StoredValue} from '../../state/stored-value.js'
+
+/** The ID of the remote repository that is expected at an address, by `stateKey`. */
+const REPOSITORY_ID = new StoredValue<string>('repository-id')
 
 /** An open restic repository, together with its integrity checks. */
 export interface OpenRepository {
@@ -96,8 +100,8 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     const repository = yield* newRepository(autopilot, {destination, address})
     const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
     // The repository was not actually replaced, so keep the records of its checks and known damage.
-    if (id === state.rootId(key)) return ok()
-    state.setRootId(key, id)
+    if (id === REPOSITORY_ID.get(state, key)) return ok()
+    REPOSITORY_ID.set(state, key, id)
     new CheckHistory(state, key).reset()
     autopilot.part(Repositories).opened.delete(key)
     return ok()
@@ -115,7 +119,7 @@ function connect(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepo
     if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
 
     const found = yield* repository.identify()
-    const knownId = autopilot.state.rootId(stateKey(site.address)) ?? ANY_REPOSITORY
+    const knownId = REPOSITORY_ID.get(autopilot.state, stateKey(site.address)) ?? ANY_REPOSITORY
     if (found === undefined) return knownId === ANY_REPOSITORY ? ok(undefined) : err(repository.gone('none'))
     if (knownId !== ANY_REPOSITORY && found.id !== knownId) return err(repository.gone('another one'))
     return ok(register(autopilot, site, repository, found.id))
@@ -136,7 +140,7 @@ function register(
 ): OpenRepository {
   const {state, timing} = autopilot
   const key = memoryKey(autopilot, site)
-  if (id !== undefined && id !== state.rootId(key)) state.setRootId(key, id)
+  if (id !== undefined) REPOSITORY_ID.set(state, key, id)
   const {cacheFolder} = autopilot.installation
   const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
   const checked = {repository, destination: site.destination, memory: new CheckHistory(state, key), cache}
@@ -149,8 +153,9 @@ function register(
  * Returns the database key for a repository's check results. Users can rotate several disks at one mount point, so the
  * key includes the disk's ID for every disk but the first.
  */
-function memoryKey({state}: Autopilot, {address, local}: RepositoryLocation): string {
+function memoryKey(autopilot: Autopilot, {address, local}: RepositoryLocation): string {
   const medium = local?.marker.medium
-  const isFurtherDisk = local !== undefined && medium !== undefined && medium !== state.rootId(local.folder.root)
+  const isFurtherDisk =
+    local !== undefined && medium !== undefined && medium !== firstDiskId(local.folder.root, autopilot)
   return isFurtherDisk ? `${stateKey(address)} ${medium}` : stateKey(address)
 }

@@ -13,6 +13,19 @@ import {ALL_NODES} from '../../settings/monitored.js'
 import {isInCluster, primaryTargets} from '../../settings/target.js'
 import {recordAudit} from './record.js'
 import {refreshTargets} from '../scrub.js'
+import {StoredValue} from '../../state/stored-value.js'
+
+/** Times are in ms since 1970, by the server's clock. */
+interface LastAudit {
+  readonly auditedAt: number
+  readonly dueAt: number
+  /** Digest of the jobs and settings that were audited. */
+  readonly inputs: string
+  /** When the newest backup task that the audit covers ended. */
+  readonly lastEnd: number
+}
+
+const LAST_AUDIT = new StoredValue<LastAudit>('last-audit')
 
 const POLL_TIMEOUT_MS = 8000
 /** An audit reads a saved configuration of every guest, which wakes the backup disks. */
@@ -52,8 +65,8 @@ export async function auditIfDue(autopilot: Autopilot): Promise<void> {
     settings.except,
     settings.copies.map(({name}) => name),
   ])
-  const key = (field: 'at' | 'due' | 'inputs' | 'task') => `audit ${field}`
-  const [auditedAt, lastEnd] = [state.lastTime(key('at')) ?? 0, state.lastTime(key('task')) ?? 0]
+  const last = LAST_AUDIT.get(state, '')
+  const {auditedAt = 0, lastEnd = 0} = last ?? {}
   const now = Math.floor(pve.serverClock.now())
 
   // While a job is failing, any backup can be the fix.
@@ -62,8 +75,8 @@ export async function auditIfDue(autopilot: Autopilot): Promise<void> {
   const isRunning = backups.some((task) => task.state === 'running')
   const ended = isRunning ? [] : backups.filter((task) => endOf(task) > lastEnd)
   const hasNews = ended.some((task) => (task.state === 'failed') !== isFailing || now - auditedAt >= MIN_GAP_MS)
-  const isOld = now >= (state.lastTime(key('due')) ?? 0) || isInFuture(auditedAt, now)
-  if (!hasNews && !isOld && inputs === state.lastTime(key('inputs'))) return
+  const isOld = now >= (last?.dueAt ?? 0) || isInFuture(auditedAt, now)
+  if (!hasNews && !isOld && inputs === last?.inputs) return
 
   const facts = await pve.service(BackupAuditService).collect({signal})
   if (facts.isErr()) return
@@ -73,13 +86,15 @@ export async function auditIfDue(autopilot: Autopilot): Promise<void> {
   if (signal.aborted || settings !== autopilot.settings) return
   state.transaction(() => {
     // Another process may have recorded a newer audit meanwhile.
-    if ((state.lastTime(key('at')) ?? 0) !== auditedAt) return
+    if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
     const {needsRecheck} = recordAudit(autopilot, facts.value, ignore)
     const dueAt = Math.min(now + (needsRecheck ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
-    state.setLastTime(key('at'), now)
-    state.setLastTime(key('due'), Math.max(dueAt, now + MIN_GAP_MS))
-    state.setLastTime(key('inputs'), inputs)
-    state.setLastTime(key('task'), Math.max(isInFuture(lastEnd, now) ? 0 : lastEnd, ...ended.map(endOf)))
+    LAST_AUDIT.set(state, '', {
+      auditedAt: now,
+      dueAt: Math.max(dueAt, now + MIN_GAP_MS),
+      inputs,
+      lastEnd: Math.max(isInFuture(lastEnd, now) ? 0 : lastEnd, ...ended.map(endOf)),
+    })
   })
 }
 
@@ -100,7 +115,6 @@ function endOf({endedAt}: {readonly endedAt?: string}): number {
   return endedAt === undefined ? 0 : Date.parse(endedAt)
 }
 
-/** A number, so that it can be stored beside the times of the audit. */
-function digest(value: unknown): number {
-  return createHash('sha256').update(JSON.stringify(value)).digest().readUInt32BE()
+function digest(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex')
 }

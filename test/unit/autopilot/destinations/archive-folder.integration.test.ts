@@ -369,7 +369,7 @@ describe('archive folders', () => {
       await failed(readOnly.begin(labelOf(1), {isResumed: false}))
       await failed(readOnly.adopt!())
       expect(fs.readdirSync(lab.home)).to.deep.equal([])
-      expect(lab.roots.size).to.equal(0)
+      expect(lab.values.size).to.equal(0)
     })
 
     it('another disk is refused until it is adopted, and then both disks work', async () => {

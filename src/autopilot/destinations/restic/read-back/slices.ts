@@ -1,4 +1,3 @@
-import * as z from 'zod/mini'
 import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
 
 /**
@@ -28,20 +27,18 @@ export interface Slice {
 /** The portion of a repository's data that a check reads. */
 export type Selection = 'all' | 'none' | Slice
 
-export const rotationSchema = z.object({
+/** The progress of verifying a repository in daily subsets, until all of its data has been read once. */
+export interface Rotation {
   /** When the download budget for verifying backups (`credit`) was last topped up, in days since 1970. */
-  day: z.int(),
+  readonly day: number
   /** The repository is verified in `count` parts, one after another. This is the index of the next part. */
-  index: z.int(),
-  count: z.int(),
+  readonly index: number
+  readonly count: number
   /**
    * The remaining download budget for verifying backups, e.g. 0.1 for a tenth of the repository. It is topped up daily.
    */
-  credit: z.number(),
-})
-
-/** The progress of verifying a repository in daily subsets, until all of its data has been read once. */
-export type Rotation = z.infer<typeof rotationSchema>
+  readonly credit: number
+}
 
 export function isSelected(selection: Selection, id: string): boolean {
   if (typeof selection === 'string') return selection === 'all'

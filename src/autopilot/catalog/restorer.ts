@@ -180,6 +180,20 @@ export interface RestoreContext {
 export interface RestoreResult {
   /** A summary for the user of what was restored and where. */
   readonly summary: string
+  /** ID and ISO 8601 time of the restored backup. A Proxmox restore has the time in `source`. */
+  readonly backup?: string
+  readonly time?: string
+  readonly source?: {readonly time: string}
+  /** The folder that files were restored to. `path` is set if only that file or folder was restored. */
+  readonly target?: string
+  readonly path?: string
+  readonly undoCommand?: string
+  /** ID of the in-place restore that this one has undone. */
+  readonly undone?: string
+  /** The restored guest. */
+  readonly name?: string
+  readonly vmid?: number
+  readonly node?: string
   /** The settings in which the restored guest differs from its backup. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly string[]

@@ -115,7 +115,6 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
-    const isPartial = tested?.result?.['partial'] === true
 
     const problems = [
       interruptedRestore(state, name),
@@ -155,8 +154,8 @@ export function serviceStatus(
         restoreTest: testResult(tested, obstacle),
         notTestable: obstacle,
         restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
-        restoreSeconds: tested?.outcome === 'ok' ? Number(tested.result?.['seconds']) : undefined,
-        restoreTestPartial: isPartial ? (true as const) : undefined,
+        restoreSeconds: tested?.result?.seconds,
+        restoreTestPartial: tested?.result?.partial,
         health: health?.state,
         checkedAt: health && iso(health.checkedAt),
         guest: service.guestName,
@@ -262,7 +261,7 @@ function testResult(tested: ServiceStep | undefined, obstacle: string | undefine
  * blocks its backups.
  */
 function interruptedRestore(state: AutopilotState, name: string): string | undefined {
-  const step = state.openRestores(name).find(({result}) => result?.['inPlace'] === true)
+  const step = state.openRestores(name).find(({result}) => result?.inPlace === true)
   if (step === undefined || state.busy().has(name)) return undefined
   return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
@@ -276,7 +275,7 @@ function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
 
 function stepProblem(step: ServiceStep | undefined): string | undefined {
   if (step === undefined) return undefined
-  return step.state === 'done' ? String(step.result?.['message']) : `run ${step.run} has not finished`
+  return step.state === 'done' ? String(step.result?.message) : `run ${step.run} has not finished`
 }
 
 function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {

@@ -30,7 +30,7 @@ export interface TestHistory {
    * The latest restore test that passed or failed. Tests that could not run are skipped, so that they do not hide an
    * earlier failure.
    */
-  readonly tested?: ServiceStep
+  readonly tested?: ServiceStep<'drill' | 'restore-test'>
   /** Why the latest restore test could not run. */
   readonly obstacle?: string
 }
@@ -40,7 +40,7 @@ export interface TestHistory {
  * still running.
  */
 export function testHistory(state: AutopilotState, service: string): TestHistory {
-  const previous = (before?: string): ServiceStep | undefined => {
+  const previous = (before?: string): ServiceStep<'drill' | 'restore-test'> | undefined => {
     const test = state.lastStep(service, 'restore-test', before)
     const drill = state.lastStep(service, 'drill', before)
     return (test?.run ?? '') > (drill?.run ?? '') ? test : drill
@@ -57,7 +57,7 @@ export function testHistory(state: AutopilotState, service: string): TestHistory
   return history
 }
 
-function obstacleOf({outcome, result = {}, run, state}: ServiceStep): string | undefined {
+function obstacleOf({outcome, result = {}, run, state}: ServiceStep<'drill' | 'restore-test'>): string | undefined {
   if (state !== 'done') return `run ${run} has not finished`
   const {hint, kind, message, reason} = result
   const hasFailed = outcome === 'failed' && reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)

@@ -364,7 +364,7 @@ function summary(results: RunResult<object>['results']): string {
  * restored
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
-  const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')
+  const isStopped = steps.some(({result}) => result?.kind === 'interrupted' || result?.kind === 'terminated')
   const isDue = ({outcome, state}: Step): boolean =>
     state !== 'done' || outcome === 'missed' || (isRestore && outcome === 'unknown')
   return !isStopped && steps.some((step) => isDue(step))

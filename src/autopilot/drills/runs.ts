@@ -31,41 +31,44 @@ interface Target {
   readonly name: string
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    drill: {progress: Pick<Practised, 'drill'>; result: Practised}
+  }
+}
+
 /**
  * Runs disaster recovery drills: restores services next to the originals in dependency order, and asks the user to
  * carry out the manual steps.
  */
-export class Drills extends Runs<Target, Practised, DrillOptions> {
+export class Drills extends Runs<Target, 'drill', DrillOptions> {
   protected readonly kind = 'drill'
 
   planFor(drill: Drill): string {
-    const {state} = this.autopilot
     const steps = stepNames(drill)
     const run = this.plan(steps.map((name) => ({name})))
     const {name, targetMs} = drill
-    for (const step of steps) state.setProgress(run, step, {drill: defined({name, targetMs})})
+    for (const step of steps) this.saveProgress(run, step, {drill: defined({name, targetMs})})
     return run
   }
 
   /** Returns the report of a disaster recovery drill, including unfinished steps. */
   report(run: string): DrillReport {
-    const steps = this.autopilot.state.steps(run)
+    const steps = this.autopilot.state.steps(run, this.kind)
     const [recorded] = this.autopilot.state.runs(1, run)
     return drillReport(
       plannedDrill(steps[0]),
       new Date(recorded?.startedAt ?? 0).toISOString(),
-      steps.map((step) => {
-        const {endedAt, outcome, result = {}, service, startedAt} = step as Step & {result?: Partial<Practised>}
+      steps.map(({endedAt, outcome, result = {}, service, startedAt}) => {
         const elapsedSeconds =
           startedAt === undefined || endedAt === undefined ? undefined : (endedAt - startedAt) / 1000
-        const message = (result as {readonly message?: string}).message
         return {
           step: service,
           outcome: outcome === 'ok' || outcome === 'failed' ? outcome : 'open',
           ...defined({
             seconds: result.seconds ?? elapsedSeconds,
             phases: result.phases,
-            finding: result.finding ?? message,
+            finding: result.finding ?? result.message,
           }),
         }
       }),
@@ -86,7 +89,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
     run: string,
     {name}: Target,
     {promptManualStep: ask, ...options}: DrillOptions,
-    before: Step,
+    before: Step<'drill'>,
   ): Promise<Result<Practised, Failure>> {
     const drill = plannedDrill(before)
     if (isManual(name)) {
@@ -110,6 +113,6 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
   }
 }
 
-function plannedDrill(step: Pick<Step, 'result'> | undefined): Planned {
-  return (step?.result?.['drill'] as Planned | undefined) ?? {name: 'unknown'}
+function plannedDrill(step: Step<'drill'> | undefined): Planned {
+  return step?.result?.drill ?? {name: 'unknown'}
 }

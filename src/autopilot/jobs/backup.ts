@@ -62,11 +62,17 @@ export interface BackupPreview {
   readonly warnings?: readonly string[]
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    backup: {progress: never; result: ServiceResult}
+  }
+}
+
 /**
  * Performs backup runs. A backup is kept even if its contents look suspicious, for example if many files are gone. The
  * change is then reported to the user.
  */
-export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
+export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   protected readonly kind = 'backup'
   protected override readonly retriesMissedSteps = true
   protected override readonly alertsByAge = true
@@ -159,7 +165,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     run: string,
     service: ServiceSettings,
     {accept, batch}: BackupOptions,
-    before: Step,
+    before: Step<'backup'>,
   ): Promise<Result<ServiceResult, Failure>> {
     const {autopilot} = this
     const {catalog, settings, state} = autopilot
@@ -234,7 +240,7 @@ function makeBackup(
   const options = {isResumed, onTask: (task: string) => state.setTask(run, service.name, task)}
   const all = earlierBackups(autopilot, service)
   const earlier = all.filter((backup, index) => backup.run !== all[index - 1]?.run && backup.run !== run)
-  const refusal = state.lastStep(service.name, 'backup', run)?.result?.['reason']
+  const refusal = state.lastStep(service.name, 'backup', run)?.result?.reason
   const context = {
     run,
     earlier,
@@ -291,7 +297,7 @@ function withEmptyAccepted({current, opened, resolved}: FindingChanges, now: num
 function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {
   return [service, ...servicesSharingFiles(service, settings.services)]
     .flatMap(({name}) => state.openRestores(name))
-    .find(({result}) => result?.['inPlace'] === true)
+    .find(({result}) => result?.inPlace === true)
 }
 
 /**

@@ -222,7 +222,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   }
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
-  const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
+  const failed = last?.outcome === 'ok' ? undefined : last?.result?.message
   // If listing the destination's backups failed, show that error as the reason why the backup is overdue. It is more
   // helpful than saying that the backup was not checked recently.
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)

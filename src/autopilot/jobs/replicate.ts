@@ -33,8 +33,14 @@ export interface CopyResult {
   readonly warnings?: readonly string[]
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    copy: {progress: never; result: CopyResult}
+  }
+}
+
 /** Performs the runs that copy the newest backups from the primary destination to the other destinations. */
-export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
+export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
   protected readonly kind = 'copy'
 
   /**
@@ -86,7 +92,7 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       if (last?.startedAt === undefined) return true
       // If the last copy failed because of damage, wait a day before retrying. Each attempt verifies the data again,
       // which can mean downloading an entire cloud repository.
-      const isCostly = pauseMs > 0 && last.result?.['kind'] === 'check-failed'
+      const isCostly = pauseMs > 0 && last.result?.kind === 'check-failed'
       if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
       const next =
         schedule === undefined ? undefined : nextScheduled(schedule, last.startedAt / 1000, settings.timeZone)
@@ -168,7 +174,7 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     run: string,
     target: Target,
     {batch}: StoreOptions,
-    before: Step,
+    before: Step<'copy'>,
   ): Promise<Result<CopyResult, Failure>> {
     const {autopilot} = this
     const {destination, name, service} = target

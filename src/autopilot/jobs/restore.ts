@@ -46,8 +46,14 @@ interface RecordedOrder extends RestoreJob, RestoreProgress {
 
 type RestoreOptions = Pick<RestoreContext, 'placeGuest'> & RunOptions
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    restore: {progress: RecordedOrder; result: RestoreResult}
+  }
+}
+
 /** Performs restore runs. An interrupted restore can be resumed. */
-export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
+export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   protected readonly kind = 'restore'
 
   /**
@@ -98,7 +104,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
         // When resuming a recovery, save the target node, storages and bridges again, because the user might have
         // corrected them since the last attempt.
         const recorded = this.unfinished(service).find(({run}) => run === same)?.order
-        if (order.recovery !== undefined) state.setProgress(same, service.name, {...recorded, recovery: order.recovery})
+        if (recorded && order.recovery) this.saveProgress(same, service.name, {...recorded, recovery: order.recovery})
         return same
       }
 
@@ -108,7 +114,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
-      state.setProgress(run, service.name, defined({...order, from: withoutSummary(order), before}))
+      this.saveProgress(run, service.name, defined({...order, from: withoutSummary(order), before}))
       return run
     })
   }
@@ -133,16 +139,16 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
     run: string,
     service: ServiceSettings,
     {isScheduled = false, placeGuest}: RestoreOptions,
-    {result, upid}: Step,
+    {result: order, upid}: Step<'restore'>,
   ): Promise<Result<RestoreResult, RestoreFailure>> {
     const {drivers, state} = this.autopilot
-    const order = result as unknown as RecordedOrder
+    if (order?.inPlace === undefined) return fail('not-found', `run ${run} has no record of what to restore`)
     const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
     const idle = order.inPlace ? this.checkIdle(service) : ok()
-    let recorded = order
+    let recorded: RecordedOrder = order
     const record = (progress: Partial<RecordedOrder>): void => {
       recorded = {...recorded, ...progress}
-      state.setProgress(run, service.name, recorded)
+      this.saveProgress(run, service.name, recorded)
     }
 
     const restore = () =>
@@ -157,7 +163,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
           onTask: (task) => state.setTask(run, service.name, task),
         })
         if (order.inPlace)
-          state.closeRestores(service.name, run, (open) => covers(order, open.result as unknown as RestoreJob))
+          state.closeRestores(service.name, run, ({result}) => result?.inPlace === true && covers(order, result))
         return ok(done)
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
@@ -204,7 +210,7 @@ export class RestoreRuns extends ServiceRuns<RestoreResult, RestoreOptions> {
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
     const steps = this.autopilot.state.openRestores(name)
-    return steps.map(({result, run}) => ({run, order: result as unknown as RecordedOrder}))
+    return steps.flatMap(({result, run}) => (result?.inPlace === undefined ? [] : {run, order: result}))
   }
 
   /** Fails with `locked` if another service with the same files is being backed up or restored. */

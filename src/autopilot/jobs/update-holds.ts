@@ -19,19 +19,19 @@ export function updateHolds(
 ): Hold[] {
   const updates = state
     .stepsOf(service.name, RECENT_UPDATES, ['update'])
-    .filter(({result}) => typeof result?.['backupRun'] === 'string')
+    .filter(({result}) => result?.backupRun !== undefined)
   if (updates.length === 0) return []
 
-  const begun = updates.filter(({result}) => result?.['wayBack'] !== undefined)
+  const begun = updates.filter(({result}) => result?.wayBack !== undefined)
   const rollbackPoints = begun
     .filter(({endedAt = Infinity, outcome, result}, index) => {
-      const isSettled = outcome === 'ok' || result?.['kind'] === 'rolled-back'
+      const isSettled = outcome === 'ok' || result?.kind === 'rolled-back'
       return timing.now() - endedAt <= settings.updates.keepMs || (index === 0 && !isSettled)
     })
-    .map(({result}) => String(result?.['backupRun']))
+    .flatMap(({result}) => result?.backupRun ?? [])
     .map((run) => ({run, time: timeOfRun(run)}))
 
-  const backupRuns = new Set(updates.map(({result}) => result?.['backupRun']))
+  const backupRuns = new Set(updates.map(({result}) => result?.backupRun))
   const regular = replicas
     .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
     .map(({receipt}) => receipt)

@@ -67,8 +67,14 @@ export function upgradeTarget(node: string): UpgradeTarget {
   return {name: monitored('node', node).name, node}
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    upgrade: {progress: UpgradeProgress; result: UpgradedNode}
+  }
+}
+
 /** Upgrades nodes one at a time, and stops at the first failure. */
-export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> {
+export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
   protected readonly kind = 'upgrade'
   protected override readonly failFast = true
 
@@ -85,7 +91,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
    */
   planWith(nodes: readonly string[], rules: UpgradeRules): string {
     const run = this.plan(nodes.map((node) => upgradeTarget(node)))
-    for (const node of nodes) this.autopilot.state.setProgress(run, upgradeTarget(node).name, {phase: 'check', rules})
+    for (const node of nodes) this.saveProgress(run, upgradeTarget(node).name, {phase: 'check', rules})
     return run
   }
 
@@ -100,9 +106,9 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     if (locked.isErr()) return locked
     state.unlock('', ALL_NODES)
     const names = nodes.map((node) => upgradeTarget(node).name)
-    const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.['phase'] !== 'check')
-    if (interrupted === undefined) return ok(undefined)
-    const {phase} = interrupted.result as unknown as UpgradeProgress
+    const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.phase !== 'check')
+    if (interrupted?.result?.phase === undefined) return ok(undefined)
+    const {phase} = interrupted.result
     const nodeName = interrupted.service.slice(PREFIX.length)
     return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
       hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
@@ -145,21 +151,21 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     run: string,
     {name, node}: UpgradeTarget,
     {onPhase, signal}: RunOptions,
-    {result}: Step,
+    {result}: Step<'upgrade'>,
   ): Promise<Result<UpgradedNode, Failure>> {
     const {nodes} = this
     const {state, timing} = this.autopilot
-    const {phase = 'check', rules = DEFAULT_RULES, ...before} = (result ?? {}) as Partial<UpgradeProgress>
+    const {phase = 'check', rules = DEFAULT_RULES, ...before} = result ?? {}
     let progress: UpgradeProgress = {phase, rules, ...progressOf(before)}
     const reportPhase = (text: string): void => onPhase?.(`${node}: ${text}`)
     const enter = (change: Partial<UpgradeProgress>, text: string): void => {
       progress = {...progress, ...change}
-      state.setProgress(run, name, progress)
+      this.saveProgress(run, name, progress)
       reportPhase(text)
     }
 
     const stop = (failed: Failure): Result<never, Failure> => {
-      const untouched = progress.phase === 'check' && !state.steps(run).some((step) => hasChanged(step))
+      const untouched = progress.phase === 'check' && !state.steps(run, this.kind).some((step) => hasChanged(step))
       return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
     }
     if (progress.phase === 'check') {
@@ -273,8 +279,8 @@ function timeoutFailure(
   })
 }
 
-function hasChanged({outcome, result}: Step): boolean {
-  const {restarted, updates = []} = (result ?? {}) as Partial<UpgradedNode>
+function hasChanged({outcome, result}: Step<'upgrade'>): boolean {
+  const {restarted, updates = []} = result ?? {}
   return outcome === 'ok' && (restarted === true || updates.length > 0)
 }
 

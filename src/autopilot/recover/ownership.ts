@@ -63,7 +63,7 @@ export function recoveredHost(
     const restoreRun = runsIn(service, hostname, saved) ? earlierRestore(state, guest) : undefined
     if (restoreRun === undefined) continue
     const isHandedBack = restoreSteps(state, guest)
-      .filter(({result}) => result?.['restoreRun'] === restoreRun)
+      .filter(({result}) => result?.restoreRun === restoreRun)
       .some(({run}) => hasEndedWithoutRetry(state, run, service.name))
     const firstStart = FIRST_START.get(state, restoreRun)
     const usableAt = firstStart ?? state.step(restoreRun, guest)?.endedAt

@@ -4,7 +4,7 @@ import {restoreStep, STEPS, type RecoveryPlan, type RecoveryRequest, type StepRe
 const RECENT_STEPS = 100
 
 export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan | undefined {
-  return state.step(run, STEPS.plan)?.result?.['plan'] as RecoveryPlan | undefined
+  return resultOf(state, run, STEPS.plan).plan
 }
 
 /**
@@ -22,7 +22,7 @@ export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
 }
 
 export function resultOf(state: AutopilotState, run: string, step: string): StepResult {
-  return state.step(run, step)?.result ?? {}
+  return state.step(run, step, 'recover')?.result ?? {}
 }
 
 /** Returns the run ID of the latest unfinished recovery, if there is one. */
@@ -45,7 +45,7 @@ export function recoveryArguments(state: AutopilotState, run: string): string[] 
 }
 
 /** Returns the recorded restore steps of a service from all recoveries, newest first. */
-export function restoreSteps(state: AutopilotState, service: string): ServiceStep[] {
+export function restoreSteps(state: AutopilotState, service: string): ServiceStep<'recover'>[] {
   return state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
 }
 
@@ -54,7 +54,7 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
  * other service.
  */
 export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
-  const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
+  const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result
   return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
 }
 
@@ -63,7 +63,7 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
  * because its backup might date from after a break-in.
  */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
-  const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)
+  const step = restoreSteps(state, service).find(({result}) => result?.restoreRun !== undefined)
   return step === undefined || recordedPlan(state, step.run)?.request.before === before
 }
 
@@ -73,7 +73,7 @@ export function hasSameCutoff(state: AutopilotState, service: string, {before}: 
  */
 export function earlierRestore(state: AutopilotState, service: string): string | undefined {
   const steps = restoreSteps(state, service)
-  const [run] = steps.flatMap(({result}) => (result as StepResult | undefined)?.restoreRun ?? [])
+  const [run] = steps.flatMap(({result}) => result?.restoreRun ?? [])
   const restore = run === undefined ? undefined : state.step(run, service)
   return restore === undefined || restore.outcome === 'failed' ? undefined : run
 }

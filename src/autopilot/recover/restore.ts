@@ -6,7 +6,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
-import type {RestoreResult, RestoreTarget} from '../catalog/restorer.js'
+import type {RestoreTarget} from '../catalog/restorer.js'
 import {isNewer, isTrusted, type Backup} from '../catalog/selection.js'
 import {copiesOf} from '../jobs/backups.js'
 import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
@@ -21,6 +21,7 @@ import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts
 import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
+import type {ProgressOf} from '../settings/step-data.js'
 
 /** How long to wait for a newly started guest to accept SSH connections. */
 const BOOT_MS = 120_000
@@ -166,7 +167,7 @@ async function restoreFrom(
     // When resuming an interrupted restore, submit its request again. The recovery plan may now name a different node,
     // storage or bridge.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
-    state.setProgress(run, restoreStep(name), {restoreRun: id})
+    state.setProgress(run, restoreStep(name), {restoreRun: id} satisfies ProgressOf<'recover'>)
     return id
   })
   const replanned: Note[] = []
@@ -175,10 +176,10 @@ async function restoreFrom(
   if (resumed.isErr()) return err(resumed.error)
   const [attempt] = resumed.value.results
   if (attempt?.ok === false) return err(attempt.error)
-  const step = state.step(restoreRun, name)
-  if (step?.outcome !== 'ok') return fail('interrupted', `the restore of ${name} was interrupted`)
+  const {outcome, result: restored} = state.step(restoreRun, name, 'restore') ?? {}
+  if (outcome !== 'ok' || restored?.summary === undefined)
+    return fail('interrupted', `the restore of ${name} was interrupted`)
 
-  const restored = step.result as unknown as RestoredService
   const time = restored.time ?? restored.source?.time
   const messages = [...new Set([...(restored.differences ?? []).map(differenceText), ...(restored.warnings ?? [])])]
   const manual: Note[] = [...replanned, ...messages.map((message) => ({subject: name, message}))]
@@ -188,13 +189,6 @@ async function restoreFrom(
   // planned. Report the time of the backup that was actually restored.
   const isSameBackup = planned.restoreRun === undefined || time === undefined
   return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
-}
-
-/** The extra fields that the different service types add to a restore result. */
-interface RestoredService extends RestoreResult {
-  readonly time?: string
-  readonly source?: {readonly time: string}
-  readonly target?: string
 }
 
 function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {

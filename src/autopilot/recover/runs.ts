@@ -34,11 +34,17 @@ interface Target {
   readonly name: string
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    recover: {progress: Pick<StepResult, 'restoreRun'>; result: StepResult}
+  }
+}
+
 /**
  * Performs the runs that rebuild a homelab after a disaster. Every step can be repeated, and a failed step does not
  * stop the others.
  */
-export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
+export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
   protected readonly kind = 'recover'
 
   /**
@@ -51,7 +57,10 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
       const replaced = unfinishedRecovery(state)
       const run = this.plan(stepsOf(plan).map((name) => ({name})))
       state.startStep(run, STEPS.plan)
-      state.endStep(run, STEPS.plan, 'ok', {plan, message: counted(plan.services.length, 'service')})
+      state.endStep(run, STEPS.plan, 'ok', {
+        plan,
+        message: counted(plan.services.length, 'service'),
+      } satisfies StepResult)
       if (replaced === undefined) return run
       for (const {outcome, result, service} of state.steps(replaced)) {
         if (outcome !== 'ok' && outcome !== 'failed')

@@ -78,6 +78,8 @@ export interface StepResult {
   /** A summary of the step, shown by the `autopilot runs` command. */
   readonly message?: string
   readonly hint?: string
+  /** Recorded by the first step of a recovery. */
+  readonly plan?: RecoveryPlan
   readonly manual?: readonly Note[]
   /** The recovery plan for each guest, updated after the cluster's storages and bridges were restored. */
   readonly guests?: readonly GuestPlan[]

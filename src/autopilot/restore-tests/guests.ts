@@ -122,8 +122,7 @@ function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly st
  */
 function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
-  const passed = result?.['checks']
-  return outcome === 'ok' && Array.isArray(passed) && passed.includes(systemCheck().name)
+  return outcome === 'ok' && result?.checks?.includes(systemCheck().name) === true
 }
 
 /**

@@ -55,11 +55,17 @@ const COPY_INTERVAL = 4
 /** How many services `autopilot restore-test` tests if the user names none. */
 const ON_REQUEST = 3
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    'restore-test': {progress: never; result: RestoreTestResult}
+  }
+}
+
 /**
  * Performs restore tests: restores the newest backups alongside the originals, without network access, and checks that
  * they work.
  */
-export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
+export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
   protected readonly kind = 'restore-test'
   protected override readonly retriesMissedSteps = true
 

@@ -3,8 +3,7 @@ import type {Outcome} from '../settings/run.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {updatesText} from '../updates/found.js'
-import type {AvailableUpdate} from '../settings/update.js'
-import type {AutopilotState, Run, RunKind, ServiceStep, Step} from '../state/state.js'
+import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
 
 export interface RunRow {
   readonly run: string
@@ -44,12 +43,16 @@ export function runRow({failed, id, kind, ok: succeeded, startedAt, steps}: Run)
  * Returns the interrupted steps of one kind of run, such as updates. Only each service's latest step is considered, and
  * steps that are still running are omitted.
  */
-export function interruptedSteps(state: AutopilotState, kind: RunKind, services: readonly string[]): ServiceStep[] {
+export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
+  state: AutopilotState,
+  kind: Kind,
+  services: readonly string[],
+): ServiceStep<Kind>[] {
   const active = state.activeRuns()
   return services.flatMap((service) => {
     const last = state.lastStep(service, kind)
     const isOpen = last !== undefined && (last.state === 'started' || last.outcome === 'unknown')
-    return isOpen && !active.has(last.run) && last.result?.['phase'] !== undefined ? [last] : []
+    return isOpen && !active.has(last.run) && 'phase' in (last.result ?? {}) ? [last] : []
   })
 }
 
@@ -63,8 +66,7 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
 
 /** Summarizes what an update or a rollback changed. */
 function changeSummary({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
-  if (Array.isArray(updates))
-    return updates.length === 0 ? 'nothing to install' : updatesText(updates as readonly AvailableUpdate[])
+  if (updates !== undefined) return updates.length === 0 ? 'nothing to install' : updatesText(updates)
   return typeof wayBack === 'string' ? `rolled back to ${wayBack}` : undefined
 }
 
@@ -72,8 +74,8 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
   const time = (value: number | undefined): string | undefined =>
     value === undefined ? undefined : new Date(value).toISOString()
   // For an update, show what was installed instead of the ID of the pre-update backup.
-  const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
-  const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
+  const backup = result?.updates === undefined ? result?.backup : undefined
+  const summary = backup ?? result?.message ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
   return {
     service,
     outcome: outcome ?? state,
@@ -82,7 +84,7 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
       endedAt: time(endedAt),
       upid,
       result,
-      summary: summary === undefined ? undefined : String(summary),
+      summary,
       phases: phases?.map((phase) => ({...phase, time: new Date(phase.time).toISOString()})),
     }),
   }

@@ -1,4 +1,4 @@
-import {failure, type FailureKind} from '../../domain/failure.js'
+import {failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../channels/alert.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
@@ -12,11 +12,11 @@ import type {Step} from '../state/state.js'
  */
 export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, kind, message, node, reason} = result
-  if (typeof dependency === 'string') return alert('service_down', monitored('service', dependency), String(message))
+  if (dependency !== undefined) return alert('service_down', monitored('service', dependency), String(message))
   if (reason === 'not-connected' || reason === 'lost')
     return alert('service_down', monitored('api'), clusterUnreachableText(String(message)))
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
-  if (kind !== 'node-offline' || typeof node !== 'string') return undefined
+  if (kind !== 'node-offline' || node === undefined) return undefined
   return alert('node_down', monitored('node', node), `${node} is offline`)
 }
 
@@ -30,8 +30,8 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
  */
 export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined
-  const {kind, storage} = step.result ?? {}
-  const isUnreachable = isUnreachableFailure(failure(kind as FailureKind, '', {details: step.result ?? {}}))
+  const {kind, reason, storage} = step.result ?? {}
+  const isUnreachable = kind !== undefined && isUnreachableFailure(failure(kind, '', {details: {reason}}))
   if (step.outcome === 'failed' && !isUnreachable) return reportedOutage(step)?.name
   const needed = [step.service, ...(typeof storage === 'string' ? [monitored('storage', storage).name] : [])]
   const results = health.last()

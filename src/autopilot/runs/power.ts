@@ -12,8 +12,15 @@ export interface PowerResult {
   readonly status: 'running' | 'stopped'
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    start: {progress: never; result: PowerResult}
+    stop: {progress: never; result: PowerResult}
+  }
+}
+
 /** Base class for runs that start or stop services, one at a time. */
-abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
+abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
   protected abstract override readonly kind: PowerChange
 
   protected notice(): undefined {

@@ -12,6 +12,7 @@ import type {Autopilot} from '../autopilot.js'
 import {nextStep, splitAdvice} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {outageBehind, reportedOutage} from './outages.js'
+import type {ProgressOf, ResultOf, StepFailure} from '../settings/step-data.js'
 
 export interface RunOptions {
   readonly parallel: number
@@ -43,10 +44,10 @@ export type Notice =
  * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
  * that it can be resumed after an interruption. Only one run at a time can work on a service or node.
  */
-export abstract class Runs<Target extends {readonly name: string}, T extends object, Options extends RunOptions> {
+export abstract class Runs<Target extends {readonly name: string}, Kind extends RunKind, Options extends RunOptions> {
   constructor(protected readonly autopilot: Autopilot) {}
 
-  protected abstract readonly kind: RunKind
+  protected abstract readonly kind: Kind
   /** True if steps that failed only because a host or storage was unreachable are retried later. */
   protected readonly retriesMissedSteps: boolean = false
   /**
@@ -61,14 +62,19 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
    * Performs or resumes the run's step for one service or node.
    * @param before the recorded progress of an interrupted attempt
    */
-  protected abstract work(run: string, target: Target, options: Options, before: Step): Promise<Result<T, Failure>>
+  protected abstract work(
+    run: string,
+    target: Target,
+    options: Options,
+    before: Step<Kind>,
+  ): Promise<Result<ResultOf<Kind>, Failure>>
 
   /** Looks up the services or nodes of a recorded run by their names. */
   protected abstract targets(names: readonly string[]): Result<readonly Target[], Failure>
 
-  protected abstract notice(result: Result<T, Failure>, name: string): Notice | undefined
+  protected abstract notice(result: Result<ResultOf<Kind>, Failure>, name: string): Notice | undefined
 
-  async start(targets: readonly Target[], options: Options): Promise<RunResult<T>> {
+  async start(targets: readonly Target[], options: Options): Promise<RunResult<ResultOf<Kind>>> {
     return this.executeRun(this.plan(targets), targets, options)
   }
 
@@ -84,8 +90,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       // A new scheduled run cancels the earlier jobs that are still waiting for a retry. Report each one as missed,
       // unless it has already raised an alert.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
-        if (result?.['isReported'] !== true)
-          this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
+        if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
       state.addRun(run, this.kind, names)
       state.lock(run, runLockName(run))
     })
@@ -96,13 +101,18 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
    * Runs the unfinished steps of a run. If a step has already started a Proxmox task, it waits for that task instead of
    * starting another. Fails with `not-found` if the run or one of its services no longer exists.
    */
-  async resume(run: string, options: Options): Promise<Result<RunResult<T>, Failure>> {
+  async resume(run: string, options: Options): Promise<Result<RunResult<ResultOf<Kind>>, Failure>> {
     const steps = this.autopilot.state.steps(run)
     if (steps.length === 0)
       return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
     const open = steps.filter((step) => isOpen(step)).map(({service}) => service)
     const targets = this.targets(open)
     return targets.isErr() ? err(targets.error) : ok(await this.executeRun(run, targets.value, options))
+  }
+
+  /** Saves how far a step has got, so that `work` can continue there after an interruption. */
+  protected saveProgress(run: string, name: string, progress: ProgressOf<Kind>): void {
+    this.autopilot.state.setProgress(run, name, progress)
   }
 
   /** Returns the outcome to record for a failed step. `resume` repeats steps whose outcome is `unknown`. */
@@ -114,7 +124,11 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     return failure('interrupted', `the ${this.kind} of ${name} was interrupted`)
   }
 
-  protected async executeRun(run: string, targets: readonly Target[], options: Options): Promise<RunResult<T>> {
+  protected async executeRun(
+    run: string,
+    targets: readonly Target[],
+    options: Options,
+  ): Promise<RunResult<ResultOf<Kind>>> {
     const {state} = this.autopilot
     state.lock(run, runLockName(run))
     const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
@@ -152,9 +166,9 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
    */
   protected amend(
     run: string,
-    results: readonly TargetResult<T>[],
-    update: (value: T, name: string) => T | undefined,
-  ): TargetResult<T>[] {
+    results: readonly TargetResult<ResultOf<Kind>>[],
+    update: (value: ResultOf<Kind>, name: string) => ResultOf<Kind> | undefined,
+  ): TargetResult<ResultOf<Kind>>[] {
     return results.map((result) => {
       const value = result.ok ? update(result.value, result.target) : undefined
       if (value === undefined) return result
@@ -184,7 +198,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         this.autopilot.part(Outbox).queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
       } else {
         // Use the same alert text for every service, so that their notifications are merged into one.
-        const failed = failure('unreachable', String(message), {hint: [hint, next].filter(Boolean).join('\n')})
+        const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
         for (const name of names) this.notifyMissed(run, name, failed)
       }
 
@@ -213,7 +227,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     })
   }
 
-  private async step(run: string, target: Target, options: Options): Promise<Result<T, Failure>> {
+  private async step(run: string, target: Target, options: Options): Promise<Result<ResultOf<Kind>, Failure>> {
     const {state} = this.autopilot
     const {name} = target
     const started = state.startStep(run, name, options.parent)
@@ -227,10 +241,11 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return err(started.error)
     }
 
+    // `plan` recorded this run with `this.kind`, so the step holds the data of that kind.
     const before = started.value
     if (before.outcome === 'ok') {
       state.endStep(run, name, 'ok', before.result ?? {})
-      return ok(before.result as T)
+      return ok(before.result as ResultOf<Kind>)
     }
 
     // A newer run has replaced this step and marked it as failed, so do not resume it.
@@ -246,7 +261,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       state.addPhase(run, name, text.replace(/^[^:]+: /, ''))
       options.onPhase?.(text)
     }
-    const worked = await this.work(run, target, {...options, onPhase}, before)
+    const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
     const result = worked.mapErr((failed) => (options.signal.aborted ? this.interrupted(name, failed) : failed))
     const notice = this.notice(result, name)
     const topic = TOPICS[this.kind]
@@ -256,21 +271,14 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         state.endStep(run, name, 'ok', result.value)
         state.closeMissed(this.kind, [name], run)
       } else {
-        const {details, hint, kind, message} = result.error
+        const {kind} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
         // If a host was unreachable, retry the step later, but only if its work had not begun. An automatic retry
         // cannot resume half-finished work.
-        const isMissed =
-          this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.['phase'] === undefined
+        const isMissed = this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.phase === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
-        const {dependency, node, reason, storage} = details ?? {}
-        state.endStep(
-          run,
-          name,
-          outcome,
-          defined({...progress, kind, message, hint, reason, node, storage, dependency}),
-        )
+        state.endStep(run, name, outcome, withFailure(progress, result.error))
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
       }
 
@@ -286,9 +294,9 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   }
 }
 
-export abstract class ServiceRuns<T extends object, Options extends RunOptions> extends Runs<
+export abstract class ServiceRuns<Kind extends RunKind, Options extends RunOptions> extends Runs<
   ServiceSettings,
-  T,
+  Kind,
   Options
 > {
   protected targets(names: readonly string[]): Result<readonly ServiceSettings[], Failure> {
@@ -308,6 +316,13 @@ export abstract class ServiceRuns<T extends object, Options extends RunOptions> 
 /** Returns the message of a failure together with its hint. */
 export function failureText({hint, message}: Failure): string {
   return hint === undefined ? message : `${message}\n${hint}`
+}
+
+/** Adds a failure to the progress of a step, and removes the fields of an earlier attempt's failure. */
+function withFailure(progress: StepFailure | undefined, {details = {}, hint, kind, message}: Failure): StepFailure {
+  const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
+  const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
+  return defined({...progress, kind, message, hint, ...cause})
 }
 
 /** True if a job step is unfinished, or has to be repeated. */

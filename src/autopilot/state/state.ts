@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import type {AvailableUpdate, Sighting} from '../settings/update.js'
 import type {KnownGuest} from '../settings/known-guest.js'
 import type {Outcome} from '../settings/run.js'
+import type {StepData, StepFailure} from '../settings/step-data.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
@@ -12,7 +13,7 @@ import {Messages} from './messages.js'
 import type {ValueStore} from './stored-value.js'
 
 /** The part of a job run that handles one service or node, with its progress. */
-export interface Step {
+export interface Step<Kind extends RunKind = RunKind> {
   readonly service: string
   readonly state: 'done' | 'planned' | 'started'
   readonly outcome?: Outcome
@@ -24,7 +25,7 @@ export interface Step {
    * While a job step is running, this is its saved progress. Once the step has ended, this is the result that the
    * command prints.
    */
-  readonly result?: Readonly<Record<string, unknown>>
+  readonly result?: StepData<Kind>
   /** The progress messages of the step, oldest first. */
   readonly phases?: readonly StepPhase[]
 }
@@ -50,6 +51,8 @@ const RUN_KINDS = [
 ] as const
 export type RunKind = (typeof RUN_KINDS)[number]
 
+const STEPS_OF_RUN = 'select steps.* from steps join runs on id = run where run = ? and kind = coalesce(?, kind)'
+
 export interface Run {
   readonly id: string
   readonly kind: RunKind
@@ -63,9 +66,9 @@ export interface Run {
 }
 
 /** One step of a job, together with the ID and kind of the run that it belongs to. */
-export interface ServiceStep extends Step {
+export interface ServiceStep<Kind extends RunKind = RunKind> extends Step<Kind> {
   readonly run: string
-  readonly kind: RunKind
+  readonly kind: Kind
 }
 
 /** A finished attempt to back up a service. */
@@ -182,8 +185,9 @@ export class AutopilotState implements ValueStore {
     })
   }
 
-  steps(run: string): Step[] {
-    return this.database.all('select * from steps where run = ? order by rowid', run).map((row) => stepOf(row))
+  /** Returns the steps of a run. If `kind` is given, a run of another kind has none. */
+  steps<Kind extends RunKind>(run: string, kind?: Kind): Step<Kind>[] {
+    return this.database.all(`${STEPS_OF_RUN} order by steps.rowid`, run, kind ?? null).map((row) => stepOf(row))
   }
 
   /** Returns the finished backup attempts of all services since a time, in ms since 1970. */
@@ -198,8 +202,8 @@ export class AutopilotState implements ValueStore {
     return this.database.cached(['runs', 'steps'], attemptOf, sql, since)
   }
 
-  step(run: string, service: string): Step | undefined {
-    const row = this.database.get('select * from steps where run = ? and service = ?', run, service)
+  step<Kind extends RunKind>(run: string, service: string, kind?: Kind): Step<Kind> | undefined {
+    const row = this.database.get(`${STEPS_OF_RUN} and service = ?`, run, kind ?? null, service)
     return row && stepOf(row)
   }
 
@@ -207,11 +211,11 @@ export class AutopilotState implements ValueStore {
    * Returns the job steps of a service, newest first. Omits steps that never started, for example because another run
    * had locked the service.
    */
-  stepsOf(service: string, limit: number, kinds: readonly RunKind[] = RUN_KINDS): ServiceStep[] {
+  stepsOf<Kind extends RunKind>(service: string, limit: number, kinds?: readonly Kind[]): ServiceStep<Kind>[] {
     const sql = `select steps.*, kind from steps join runs on id = run
       where service = ? and (state <> 'done' or steps.started_at is not null) and kind in (select value from json_each(?))
       order by run desc limit ?`
-    return this.database.all(sql, service, JSON.stringify(kinds), limit).map((row) => serviceStepOf(row))
+    return this.database.all(sql, service, JSON.stringify(kinds ?? RUN_KINDS), limit).map((row) => serviceStepOf(row))
   }
 
   /**
@@ -219,7 +223,7 @@ export class AutopilotState implements ValueStore {
    * always look like the latest.
    * @param before only consider runs earlier than this one
    */
-  lastStep(service: string, kind: RunKind, before = '~'): ServiceStep | undefined {
+  lastStep<Kind extends RunKind>(service: string, kind: Kind, before = '~'): ServiceStep<Kind> | undefined {
     // `cross join` forces SQLite to scan the `runs` table first, in index order. It can then stop at the first match,
     // which is the newest.
     const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
@@ -258,7 +262,7 @@ export class AutopilotState implements ValueStore {
   }
 
   /** Marks a job step as failed. Also ends the step's run if none of its other steps is unfinished. */
-  private closeStep(run: string, {result, service}: Step, more: object): void {
+  private closeStep(run: string, {result, service}: Step, more: StepFailure): void {
     this.endStep(run, service, 'failed', {...result, ...more})
     const isOpen = ({outcome, state}: Step): boolean =>
       state !== 'done' || outcome === 'missed' || outcome === 'unknown'
@@ -266,7 +270,7 @@ export class AutopilotState implements ValueStore {
   }
 
   /** Returns the restores of a service that have begun and were not completed, newest first. */
-  openRestores(service: string): ServiceStep[] {
+  openRestores(service: string): ServiceStep<'restore'>[] {
     const sql = `select steps.*, kind from steps join runs on id = run
       where service = ? and kind = 'restore' and (state = 'started' or outcome = 'unknown') order by run desc`
     return this.database.all(sql, service).map((row) => serviceStepOf(row))
@@ -277,10 +281,14 @@ export class AutopilotState implements ValueStore {
    * @param run the new run that replaces them
    * @param isReplaced selects the restores to cancel; by default, all of them
    */
-  closeRestores(service: string, run: string, isReplaced: (step: ServiceStep) => boolean = () => true): void {
+  closeRestores(
+    service: string,
+    run: string,
+    isReplaced: (step: ServiceStep<'restore'>) => boolean = () => true,
+  ): void {
     this.transaction(() => {
       for (const step of this.openRestores(service))
-        if (step.run !== run && step.result?.['inPlace'] === true && isReplaced(step))
+        if (step.run !== run && step.result?.inPlace === true && isReplaced(step))
           this.closeStep(step.run, step, {message: `replaced by run ${run}`})
     })
   }
@@ -513,11 +521,12 @@ function runOf(row: Row): Run {
   }
 }
 
-function serviceStepOf(row: Row): ServiceStep {
-  return {...stepOf(row), run: String(row['run']), kind: row['kind'] as RunKind}
+function serviceStepOf<Kind extends RunKind>(row: Row): ServiceStep<Kind> {
+  return {...stepOf<Kind>(row), run: String(row['run']), kind: row['kind'] as Kind}
 }
 
-function stepOf(row: Row): Step {
+function stepOf<Kind extends RunKind>(row: Row): Step<Kind> {
+  const result = parseJson<StepData<Kind>>(row['result'])
   return {
     service: String(row['service']),
     state: row['state'] as Step['state'],
@@ -527,8 +536,8 @@ function stepOf(row: Row): Step {
       phases: row['phases'] === null ? undefined : parseList<StepPhase>(row['phases']),
       startedAt: numberIn(row['started_at']),
       endedAt: numberIn(row['ended_at']),
-      result: parseJson<Record<string, unknown>>(row['result']),
     }),
+    ...(result !== undefined && {result}),
   }
 }
 

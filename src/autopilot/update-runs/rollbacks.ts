@@ -10,6 +10,7 @@ import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
+import type {ProgressOf} from '../settings/step-data.js'
 
 export interface RollbackProgress {
   /**
@@ -59,7 +60,10 @@ const PAUSE_MS = 5000
 /** How long a service may take to become healthy after a change, for example after its guest reboots. */
 const SETTLE_MS = 300_000
 /** Base class for updates and rollbacks, which change a service and then check that it works. */
-export abstract class CheckedChanges<T extends object, Options extends RunOptions> extends ServiceRuns<T, Options> {
+export abstract class CheckedChanges<
+  Kind extends 'rollback' | 'update',
+  Options extends RunOptions,
+> extends ServiceRuns<Kind, Options> {
   /**
    * Rolls back a service's update. If the service still does not work, can also restore the pre-update backup.
    * @param to the state to return to. It is saved, so that an interrupted rollback can be resumed.
@@ -68,7 +72,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     run: string,
     service: ServiceSettings,
     updater: Updater,
-    to: RollbackProgress,
+    to: ProgressOf<Kind> & RollbackProgress,
     options: RollbackOptions,
   ): Promise<Result<RestoredData | undefined, Failure>> {
     const {name} = service
@@ -86,7 +90,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
       const planned = await backups.planRestore(service, backup)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
       restore = {run: planned.value, backup: backup.id}
-      this.autopilot.state.setProgress(run, name, {...to, restore})
+      this.saveProgress(run, name, {...to, restore})
     }
 
     onPhase?.(`${name}: restore the backup from before the update`)
@@ -105,15 +109,14 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     run: string,
     {name}: ServiceSettings,
     updater: Updater,
-    to: RollbackProgress,
+    to: ProgressOf<Kind> & RollbackProgress,
     signal: AbortSignal,
   ): Promise<Result<void, Failure>> {
-    const {state} = this.autopilot
     if (to.phase === 'rollBack') {
-      state.setProgress(run, name, to)
+      this.saveProgress(run, name, to)
       const rollback = await updater.rollBack(to.wayBack)
       if (rollback.isErr()) return err(rollback.error)
-      state.setProgress(run, name, {...to, phase: 'rolledBack'})
+      this.saveProgress(run, name, {...to, phase: 'rolledBack'})
     }
 
     const problem = await this.waitUntilHealthy(name, updater, signal)
@@ -159,8 +162,14 @@ export interface Rollback {
   readonly restored?: RestoredData
 }
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    rollback: {progress: RollbackProgress; result: Rollback}
+  }
+}
+
 /** Rolls back the last update of each service. */
-export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
+export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
   protected readonly kind = 'rollback'
 
   /** Returns the newest rollback point of a service. Fails with `not-found` if there is none. */
@@ -183,10 +192,7 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     options: RollbackOptions,
   ): Promise<RunResult<Rollback>> {
     const run = this.plan([service])
-    this.autopilot.state.setProgress(run, service.name, {
-      phase: 'rollBack',
-      wayBack: rollbackPoint,
-    } satisfies RollbackProgress)
+    this.saveProgress(run, service.name, {phase: 'rollBack', wayBack: rollbackPoint})
     return this.executeRun(run, [service], options)
   }
 
@@ -205,13 +211,13 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     run: string,
     service: ServiceSettings,
     options: RollbackOptions,
-    {result: before}: Step,
+    {result: before}: Step<'rollback'>,
   ): Promise<Result<Rollback, Failure>> {
     const updater = await this.autopilot.part(Updaters).of(service)
     if (updater.isErr()) return err(updater.error)
     const to =
-      before !== undefined && 'phase' in before
-        ? ok(before as unknown as RollbackProgress)
+      before?.phase !== undefined
+        ? ok(before)
         : (await this.find(service, updater.value)).map((rollbackPoint): RollbackProgress => ({
             phase: 'rollBack',
             wayBack: rollbackPoint,

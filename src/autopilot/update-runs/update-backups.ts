@@ -11,6 +11,7 @@ import type {RunOptions, RunResult} from '../runs/service-runs.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {isImageUpdate} from '../settings/update.js'
+import type {ProgressOf} from '../settings/step-data.js'
 
 /**
  * True if a service needs a backup before an update, because its rollback point (Docker images) does not include its
@@ -45,7 +46,7 @@ export class UpdateBackups {
     const {name} = service
     const backups = this.autopilot.part(BackupRuns)
     const backupRun = backups.plan([service])
-    state.setProgress(parent, name, {backupRun})
+    state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
     const made = onlyResult(await backups.resume(backupRun, {accept: false, parallel: 1, parent, signal}))
     if (made.isErr())
       return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})
@@ -64,15 +65,15 @@ export class UpdateBackups {
 
   /** Finishes a pre-update backup that was interrupted, because it may have left containers paused or stopped. */
   async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
-    const backupRun = this.autopilot.state.step(parent, name)?.result?.['backupRun']
-    if (typeof backupRun !== 'string') return
+    const backupRun = this.autopilot.state.step(parent, name, 'update')?.result?.backupRun
+    if (backupRun === undefined) return
     await this.autopilot.part(BackupRuns).resume(backupRun, {accept: false, parallel: 1, parent, signal})
   }
 
   /** Returns the pre-update backup, if an intact copy of it exists at any destination. */
   find(updateRun: string, service: ServiceSettings): Backup | undefined {
     const {autopilot} = this
-    const backupRun = autopilot.state.step(updateRun, service.name)?.result?.['backupRun']
+    const backupRun = autopilot.state.step(updateRun, service.name, 'update')?.result?.backupRun
     if (backupRun === undefined) return undefined
     return targetsOf(autopilot.settings, service)
       .flatMap((target) => knownBackups(autopilot, target))
@@ -95,8 +96,8 @@ export class UpdateBackups {
       const {results} = yield* await autopilot.part(RestoreRuns).resume(run, {parallel: 1, parent, signal})
       for (const result of results) if (!result.ok) return err(result.error)
       // Read the result from the state database, because another process may have finished the restore in the meantime.
-      const {outcome, result = {}} = autopilot.state.step(run, name) ?? {}
-      return outcome === 'ok' ? ok(String(result['summary'])) : fail('task-failed', String(result['message']))
+      const {outcome, result = {}} = autopilot.state.step(run, name, 'restore') ?? {}
+      return outcome === 'ok' ? ok(String(result.summary)) : fail('task-failed', String(result.message))
     })
   }
 }

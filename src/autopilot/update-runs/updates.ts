@@ -74,8 +74,14 @@ const MAX_ROLLBACK_AGE_MS = 2 * 3_600_000
 const RECENT_STEPS = 50
 const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
 
+declare module '../settings/step-data.js' {
+  interface RunData {
+    update: {progress: Progress | Pick<Progress, 'backupRun'>; result: UpdateResult}
+  }
+}
+
 /** Updates services, and rolls back the update of any service that does not work afterwards. */
-export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
+export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   protected readonly kind = 'update'
   protected override readonly retriesMissedSteps = true
 
@@ -152,21 +158,20 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     run: string,
     service: ServiceSettings,
     options: UpdateOptions,
-    {result: before}: Step,
+    {result: before}: Step<'update'>,
   ): Promise<Result<UpdateResult, Failure>> {
-    const {state} = this.autopilot
     const {name} = service
     const made = await this.autopilot.part(Updaters).of(service)
     if (made.isErr()) return err(made.error)
     const updater = made.value
-    const known = before !== undefined && 'phase' in before ? (before as unknown as Progress) : undefined
+    const known = before?.phase === undefined ? undefined : before
     const begun = known === undefined ? await this.begin(run, service, updater, options) : ok(known)
     if (begun.isErr()) return err(begun.error)
     if (!('phase' in begun.value)) return ok(begun.value)
     let progress = begun.value
     const enter = (next: Progress, text: string): void => {
       progress = next
-      state.setProgress(run, name, next)
+      this.saveProgress(run, name, next)
       options.onPhase?.(`${name}: ${text}`)
     }
 
@@ -320,12 +325,11 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
       .filter((step) => step.run !== run)
     // Find the service's latest update or rollback, skipping runs that had nothing to install.
-    const last = steps.find(({result}) => Array.isArray(result?.['updates']) && result['updates'].length > 0)
-    if (last === undefined || versionsOf(last.result?.['updates'] as AvailableUpdate[]) !== versionsOf(updates))
-      return false
+    const last = steps.find(({result}) => result?.updates !== undefined && result.updates.length > 0)
+    if (last?.result?.updates === undefined || versionsOf(last.result.updates) !== versionsOf(updates)) return false
     return (
-      last.result?.['kind'] === 'rolled-back' ||
-      steps.some((step) => step.run > last.run && 'wayBack' in (step.result ?? {}))
+      last.result.kind === 'rolled-back' ||
+      steps.some((step) => step.run > last.run && step.result?.wayBack !== undefined)
     )
   }
 

@@ -72,9 +72,7 @@ const RECENT_STEPS = 50
 function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
   const last = state
     .stepsOf(service, RECENT_STEPS, ['rollback', 'update'])
-    .find(
-      ({kind, result}) => result?.['wayBack'] !== undefined && (kind === 'update' || result['phase'] !== 'rollBack'),
-    )
-  const isUndone = last?.kind === 'rollback' || last?.result?.['phase'] === 'rolledBack'
+    .find(({kind, result}) => result?.wayBack !== undefined && (kind === 'update' || result.phase !== 'rollBack'))
+  const isUndone = last?.kind === 'rollback' || last?.result?.phase === 'rolledBack'
   return last === undefined || isUndone ? [] : [rollbackPointOf(last.run)]
 }

@@ -1,15 +1,15 @@
 import {expect} from 'chai'
+import sinon from 'sinon'
 import type {ScriptUpdate} from '../../../src/autopilot/settings/update.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import type {ServiceStep} from '../../../src/autopilot/state/state.js'
 import {hostUpdater} from '../../../src/autopilot/updates/hosts.js'
 
 const UPDATE: ScriptUpdate = {strategy: 'script', command: ['true'], undo: ['true'], restart: false, snapshot: true}
 const RUNS = ['20260103-000000-aaaa', '20260102-000000-aaaa', '20260101-000000-aaaa']
 
 /** Histories of a service, newest first, and the run that can be undone. */
-const PAST: Readonly<Record<string, readonly [steps: readonly Partial<ServiceStep>[], run: string | undefined]>> = {
+const PAST: Readonly<Record<string, readonly [steps: readonly object[], run: string | undefined]>> = {
   nothing: [[], undefined],
   'an update, and one that found nothing': [
     [
@@ -40,7 +40,7 @@ const PAST: Readonly<Record<string, readonly [steps: readonly Partial<ServiceSte
 describe('host updates', () => {
   for (const [what, [steps, run]] of Object.entries(PAST)) {
     it(`a host update ${run === undefined ? 'cannot' : 'can'} be rolled back after ${what}`, async () => {
-      const stepsOf = () => steps.map((step, index) => ({run: RUNS[index], ...step}) as ServiceStep)
+      const stepsOf = sinon.stub().returns(steps.map((step, index) => ({run: RUNS[index], ...step})))
       const needs = {programs: new Programs({}), state: {stepsOf}, timing: systemClock}
       const updater = (update: ScriptUpdate) => hostUpdater({name: 'wiki'}, update, needs, undefined)
       const found = (await updater(UPDATE).rollbackPoints())._unsafeUnwrap()

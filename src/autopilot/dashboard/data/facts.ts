@@ -216,8 +216,10 @@ export class Facts {
     return state
       .stepsOf(service, MAX_RESTORE_TESTS, ['restore-test'])
       .filter(({outcome}) => outcome === 'ok')
-      .map(({result, startedAt = 0}) => ({time: startedAt, seconds: Number(result?.['seconds'])}))
-      .filter(({seconds, time}) => Number.isFinite(seconds) && time >= timing.now() - RESTORE_HISTORY_MS)
+      .flatMap(({result, startedAt = 0}) =>
+        result?.seconds === undefined ? [] : {time: startedAt, seconds: result.seconds},
+      )
+      .filter(({time}) => time >= timing.now() - RESTORE_HISTORY_MS)
       .sort((a, b) => a.time - b.time)
   }
 
@@ -301,7 +303,7 @@ export class Facts {
 }
 
 function failureOf({endedAt, kind, result, run, startedAt = 0, state}: ServiceStep): LastFailure {
-  const message = state === 'done' ? String(result?.['message']) : `run ${run} has not finished`
+  const message = state === 'done' ? String(result?.message) : `run ${run} has not finished`
   return {kind, at: new Date(endedAt ?? startedAt).toISOString(), message}
 }
 

@@ -89,7 +89,7 @@ export function serviceViews<Row extends ServiceRow>(
 
 function lastRestore({state}: Autopilot, service: string): ServiceContext['restored'] {
   const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
-  const {backup, path, target, undone} = result as Partial<RestoredFiles>
+  const {backup, path, target, undone} = result
   if (backup === undefined || target === undefined) return undefined
   const isFullRestore = outcome === 'ok' && path === undefined && undone === undefined
   const lastBackup = state.lastStep(service, 'backup')

@@ -126,7 +126,7 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
           {run.steps.map((step) => {
             const [stepTone, outcome] = stepState(step)
             const backupTime = backupTimes.get(step.summary ?? '')
-            const hint = step.result?.['hint']
+            const hint = step.result?.hint
             return (
               <tr>
                 <th scope="row">

@@ -182,7 +182,7 @@ function RecentRuns({clock, service: {runs}}: Pick<ServiceProps, 'clock' | 'serv
             const [tone, outcome] = stepState(step)
             // Hide a job's summary if it is just a backup ID, which means nothing to the reader. That is the case for
             // successful backups and restores.
-            const isBackupId = step.summary === step.result?.['backup']
+            const isBackupId = step.summary === step.result?.backup
             return (
               <tr>
                 <td>
